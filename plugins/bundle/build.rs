@@ -5,12 +5,16 @@
 //! under its package's name, and found by its `aliases` too. A package with `plugins` there holds several, as
 //! `plugins/lib/family` says. All are built by one cargo, which shares their dependencies, in a target folder of its own,
 //! which keeps it clear of the outer cargo's lock.
+//!
+//! The package on crates.io brings the result along in `compiled`, and builds nothing. In the repository, `compiled` is a
+//! link to the copy that each build leaves in the target folder, and `cargo package` follows that link.
 
-#[path = "../lib/family/src/name.rs"]
+#[path = "build/name.rs"]
 mod name;
 #[path = "build/projects.rs"]
 mod projects;
 
+use std::collections::BTreeMap;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::io::Write as _;
@@ -24,6 +28,9 @@ use kperf_toolchain::TARGET;
 use serde_json::Value;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
+
+/// Contents by file name.
+type Compiled = BTreeMap<String, Vec<u8>>;
 
 const PROFILE: &str = "plugin";
 
@@ -51,25 +58,46 @@ fn main() -> ExitCode {
 fn bundle() -> Result<()> {
     let here = PathBuf::from(env::var("CARGO_MANIFEST_DIR")?);
     let out = PathBuf::from(env::var("OUT_DIR")?);
+    if !kperf_toolchain::is_in_repository(&here) {
+        println!("cargo::rerun-if-changed=compiled");
+        return write_folder(&out, &read_folder(&here.join("compiled"))?);
+    }
     let root = here.join("../..").canonicalize()?;
-    for path in [
-        "plugins",
+    watch_sources(&root)?;
+    let target_dir = target_root(&out).join("plugins");
+    let compiled = compile(&root, &target_dir)?;
+    write_folder(&out, &compiled)?;
+    write_folder(&target_dir.join("compiled"), &compiled)
+}
+
+fn watch_sources(root: &Path) -> Result<()> {
+    let mut paths = [
         "sdk",
         "wit",
         "host/text",
         projects::LANGUAGES,
         "Cargo.toml",
         "Cargo.lock",
-    ] {
-        println!("cargo::rerun-if-changed={}", root.join(path).display());
+    ]
+    .map(|path| root.join(path))
+    .to_vec();
+    for entry in fs::read_dir(root.join("plugins"))? {
+        paths.push(entry?.path());
     }
+    // The bundle's folder links to this script's output, which would start the script again.
+    for path in paths.iter().filter(|path| !path.ends_with("bundle")) {
+        println!("cargo::rerun-if-changed={}", path.display());
+    }
+    Ok(())
+}
 
+fn compile(root: &Path, target_dir: &Path) -> Result<Compiled> {
     // Check again, as the target may have been removed since the last build.
     kperf_toolchain::ensure()?;
-    let components = discover(&root)?;
-    let target_dir = target_root(&out).join("plugins");
-    build(&root, &target_dir, &components)?;
+    let components = discover(root)?;
+    build(root, target_dir, &components)?;
 
+    let mut compiled = Compiled::new();
     let mut files = String::new();
     let mut bundled = Vec::new();
     for component in &components {
@@ -77,11 +105,11 @@ fn bundle() -> Result<()> {
             .join(TARGET)
             .join(PROFILE)
             .join(format!("{}.wasm", component.library));
-        let kept = out.join(format!("{}.wasm.z", component.library));
+        let kept = format!("{}.wasm.z", component.library);
         let file = component.library.to_uppercase();
         let wasm = read(&built)?;
-        write_if_changed(&kept, &compressed(&wasm)?)?;
         writeln!(files, "static {file}: &[u8] = include_bytes!({kept:?});")?;
+        compiled.insert(kept, compressed(&wasm)?);
         let text_at = match component.plugins.as_slice() {
             [_] => None,
             several => Some(
@@ -99,11 +127,11 @@ fn bundle() -> Result<()> {
     bundled.sort();
     let bundled = bundled.concat();
     let bundled = format!("{{\n{files}&[\n{bundled}]\n}}");
-    write_if_changed(&out.join("bundled.rs"), bundled.as_bytes())?;
+    compiled.insert("bundled.rs".to_owned(), bundled.into_bytes());
 
-    let projects = serde_json::to_vec(&projects::all(&root)?)?;
-    write_if_changed(&out.join("projects.json.z"), &compressed(&projects)?)?;
-    Ok(())
+    let projects = serde_json::to_vec(&projects::all(root)?)?;
+    compiled.insert("projects.json.z".to_owned(), compressed(&projects)?);
+    Ok(compiled)
 }
 
 /// A cargo for building the plugins, without the flags, wrappers and target of the cargo that runs this script.
@@ -255,11 +283,33 @@ fn read(path: &Path) -> Result<Vec<u8>> {
     fs::read(path).map_err(|error| format!("cannot read {}: {error}", path.display()).into())
 }
 
-/// Does not touch a file that is up to date, because cargo goes by time stamps.
-fn write_if_changed(path: &Path, bytes: &[u8]) -> Result<()> {
-    if fs::read(path).is_ok_and(|old| old == bytes) {
-        return Ok(());
+fn read_folder(folder: &Path) -> Result<Compiled> {
+    let entries = fs::read_dir(folder)
+        .map_err(|error| format!("cannot read {}: {error}", folder.display()))?;
+    let mut files = Compiled::new();
+    for entry in entries {
+        let entry = entry?;
+        let name = entry.file_name().to_string_lossy().into_owned();
+        files.insert(name, read(&entry.path())?);
     }
-    fs::write(path, bytes)
-        .map_err(|error| format!("cannot write {}: {error}", path.display()).into())
+    Ok(files)
+}
+
+/// Leaves exactly `files` in the folder. Does not touch a file that is up to date, because cargo goes by time stamps.
+fn write_folder(folder: &Path, files: &Compiled) -> Result<()> {
+    fs::create_dir_all(folder)?;
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.path().is_file() && !files.contains_key(&*entry.file_name().to_string_lossy()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    for (name, bytes) in files {
+        let path = folder.join(name);
+        if !fs::read(&path).is_ok_and(|old| old == *bytes) {
+            fs::write(&path, bytes)
+                .map_err(|error| format!("cannot write {}: {error}", path.display()))?;
+        }
+    }
+    Ok(())
 }

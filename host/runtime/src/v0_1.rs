@@ -14,7 +14,7 @@ wasmtime::component::bindgen!({
             include kperf:plugin/tool@0.1.0;
         }
     ",
-    path: "../../wit",
+    path: "wit",
     world: "kperf:host-view/everything",
     imports: {
         "kperf:report/sink": async | trappable,

@@ -16,6 +16,13 @@ use std::process::Command;
 /// The target for which components are built.
 pub const TARGET: &str = "wasm32-wasip2";
 
+/// Tells a crate's folder in `plugins/` of the repository from its unpacked package. Packages bring the plugins compiled,
+/// and so do not need [`TARGET`].
+#[must_use]
+pub fn is_in_repository(folder: &Path) -> bool {
+    folder.join("../bundle/build/projects.rs").is_file()
+}
+
 /// Installs the standard library of [`TARGET`] into the toolchain in use, if it is not there.
 ///
 /// # Errors

@@ -344,7 +344,7 @@ fn template(shape: &Shape) -> Template {
     )
 }
 
-kperf_sdk::export_generator!(Replay: ReactiveGenerator + ReplayGenerator);
+kperf_sdk::export_generator!(Replay: ReactiveGenerator + ReplayGenerator, name = "replay");
 
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,1 @@
+../../lib/family/src/name.rs
