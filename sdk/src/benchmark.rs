@@ -60,58 +60,13 @@ use serde_json::Value;
 
 use crate::bindings::exports::kperf::benchmark::benchmark as world;
 pub use crate::bindings::exports::kperf::benchmark::benchmark::{RunContext, Verdict};
+#[doc(inline)]
+pub use crate::bindings::kperf::benchmark::{
+    cluster, load, nodes, prometheus, run, servers, tracking,
+};
 use crate::bindings::kperf::core::vocabulary::PluginInfo;
 use crate::failure::{Failure, find_label};
 use crate::identity::{Identity, describe};
-
-/// Calls to the cluster. The WIT interface `kperf:benchmark/cluster` lists their failure codes and the grants that they
-/// need.
-pub mod cluster {
-    pub use crate::bindings::kperf::benchmark::cluster::{
-        Action, Bulk, BulkOptions, BulkOutcome, Kind, Operation, Scope, Webhook, apply, create,
-        create_namespace, delete, delete_all, delete_namespace, get, list, patch,
-        wait_namespaces_gone,
-    };
-}
-
-/// Trackers follow many objects with one watch. The host notes when each object reaches a milestone.
-pub mod tracking {
-    pub use crate::bindings::kperf::benchmark::tracking::{
-        Check, Latency, Milestone, MilestoneCount, Stamp, Tracked, Tracker, TrackerCounts,
-        TrackerOptions,
-    };
-}
-
-/// Load phases, which can run in the foreground or in the background.
-pub mod load {
-    pub use crate::bindings::kperf::benchmark::load::{Outcome, Phase};
-}
-
-/// Virtual nodes, which kwok simulates. They need the grant `create:nodes`.
-pub mod nodes {
-    pub use crate::bindings::kperf::benchmark::nodes::{Pool, add_pool, delete_pool};
-}
-
-/// What the API servers report about their own work.
-pub mod servers {
-    pub use crate::bindings::kperf::benchmark::servers::{
-        Answered, Bucket, Measure, Probe, Readiness, Reading,
-    };
-}
-
-/// Queries to the Prometheus that the user named.
-pub mod prometheus {
-    pub use crate::bindings::kperf::benchmark::prometheus::{Sample, query};
-}
-
-/// The run itself: files, time, progress, results.
-pub mod run {
-    pub use crate::bindings::kperf::benchmark::run::{
-        Judged, Program, ProgramEnd, Second, conclude_from, describe, judge, now_ns, progress,
-        read_file, report_distribution, report_document, report_fact, report_finding,
-        report_metric, seconds, sleep,
-    };
-}
 
 /// The clocks from which latencies can be computed.
 pub mod clock {
@@ -123,17 +78,22 @@ pub mod clock {
 
 /// The names that most benchmarks need.
 pub mod prelude {
+    #[doc(no_inline)]
     pub use super::cluster::{
         self, Action, Bulk, BulkOptions, BulkOutcome, Kind, Operation, Scope,
     };
+    #[doc(no_inline)]
     pub use super::tracking::{
         Check, Latency, Milestone, Stamp, Tracked, Tracker, TrackerCounts, TrackerOptions,
     };
     pub use super::{Benchmark, RunContext, Verdict, clock, load, nodes, prometheus, run, servers};
     pub use crate::config::NoConfig;
     pub use crate::failure::{Failure, Label};
+    #[doc(no_inline)]
     pub use schemars::{self, JsonSchema};
+    #[doc(no_inline)]
     pub use serde::{self, Deserialize, Serialize};
+    #[doc(no_inline)]
     pub use serde_json::{self, Value, json};
 }
 
@@ -443,7 +403,7 @@ impl BulkOutcome {
 }
 
 impl Check {
-    /// A check with any `op` and value; the WIT record `check` describes them.
+    /// A check with any [`op`](Self::op) and value.
     pub fn new(path: impl Into<String>, op: impl Into<String>, value: &Value) -> Self {
         Self {
             path: path.into(),
@@ -560,6 +520,7 @@ impl TrackerOptions {
 }
 
 /// The component for a benchmark, which [`export_benchmark!`] exports.
+#[doc(hidden)]
 pub struct Component<B, I>(PhantomData<(B, I)>);
 
 impl<B: Benchmark, I: Identity> crate::bindings::exports::kperf::core::identity::Guest

@@ -46,11 +46,16 @@ pub mod prelude {
     pub use super::{BeginContext, Exporter};
     pub use crate::config::NoConfig;
     pub use crate::failure::{Failure, Label};
+    #[doc(no_inline)]
     pub use crate::report::{Distribution, Histogram, Interval, Phase, Report, Series};
     pub use crate::sink::{self, Delivery, Output, Receipt};
+    #[doc(no_inline)]
     pub use schemars::{self, JsonSchema};
+    #[doc(no_inline)]
     pub use serde::{self, Deserialize, Serialize};
+    #[doc(no_inline)]
     pub use serde_json::{self, Value, json};
+    #[doc(no_inline)]
     pub use std::io::Write;
 }
 
@@ -152,6 +157,7 @@ fn read_reports(reports: &[String]) -> Result<Vec<Report>, Failure> {
 }
 
 /// The component for an exporter, which [`export_exporter!`] exports.
+#[doc(hidden)]
 pub struct Component<E, I>(PhantomData<(E, I)>);
 
 impl<E: Exporter, I: Identity> crate::bindings::exports::kperf::core::identity::Guest

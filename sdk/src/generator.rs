@@ -35,8 +35,11 @@ pub mod prelude {
     pub use crate::config::NoConfig;
     pub use crate::failure::Failure;
     pub use crate::random::Random;
+    #[doc(no_inline)]
     pub use schemars::{self, JsonSchema};
+    #[doc(no_inline)]
     pub use serde::{self, Deserialize, Serialize};
+    #[doc(no_inline)]
     pub use serde_json::{self, Value, json};
 }
 
@@ -247,6 +250,7 @@ struct Open<G> {
 }
 
 /// The WIT resource `source`, which the bindings of each world refer to.
+#[doc(hidden)]
 pub struct Source<G>(RefCell<Open<G>>);
 
 impl<G: Generator> Source<G> {
@@ -295,6 +299,7 @@ impl<G: ReplayGenerator> Source<G> {
 }
 
 /// The component for a generator, which the export macros export.
+#[doc(hidden)]
 pub struct Component<G, I>(PhantomData<(G, I)>);
 
 impl<G: Generator, I: Identity> crate::bindings::exports::kperf::core::identity::Guest

@@ -62,10 +62,11 @@
 //! | [`config`] | reading the configuration, and its schema |
 //! | [`failure`], [`log`](mod@log), [`random`] | errors, diagnostics, seeded choices |
 //! | [`testing`] | native tests of plugins |
-//! | [`bindings`] | code generated from the WIT packages |
 
 pub mod batch;
 pub mod benchmark;
+// Hidden, so that rustdoc shows each item in the module that plugins take it from.
+#[doc(hidden)]
 pub mod bindings;
 pub mod config;
 pub mod data;

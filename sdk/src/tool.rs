@@ -63,8 +63,11 @@ pub mod prelude {
     pub use super::{Command, Output, Plan, PlanContext, Port, Reading, Tool};
     pub use crate::config::NoConfig;
     pub use crate::failure::{Failure, Label};
+    #[doc(no_inline)]
     pub use schemars::{self, JsonSchema};
+    #[doc(no_inline)]
     pub use serde::{self, Deserialize, Serialize};
+    #[doc(no_inline)]
     pub use serde_json::{self, Value, json};
 }
 
@@ -189,6 +192,7 @@ impl Reading {
 }
 
 /// The component for a tool, which [`export_tool!`] exports.
+#[doc(hidden)]
 pub struct Component<T, I>(PhantomData<(T, I)>);
 
 impl<T: Tool, I: Identity> crate::bindings::exports::kperf::core::identity::Guest

@@ -16,7 +16,9 @@ typedef struct generator_string_t {
 
 // One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
 typedef struct kperf_core_vocabulary_label_t {
+  // For example `phase`.
   generator_string_t   key;
+  // May be empty.
   generator_string_t   value;
 } kperf_core_vocabulary_label_t;
 
@@ -26,14 +28,14 @@ typedef struct {
 } kperf_core_vocabulary_list_label_t;
 
 // Why a call failed, in either direction.
-// 
-// `code` is a short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …):
-// act on the slugs you know and treat the others as fatal. `message` is one sentence for the user.
-// `hints` carry what to do next, and anything a later version wants to add. Known: `key`, the
-// configuration key that an `invalid-config` is about; the host adds where the user wrote it.
 typedef struct kperf_core_vocabulary_failure_t {
+  // A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
+  // treat the others as fatal.
   generator_string_t   code;
+  // One sentence for the user.
   generator_string_t   message;
+  // What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
+  // `invalid-config` is about; the host adds where the user wrote it.
   kperf_core_vocabulary_list_label_t   hints;
 } kperf_core_vocabulary_failure_t;
 

@@ -29,8 +29,8 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// A kind as manifests spell it.
       #[derive(Clone, PartialEq)]
       pub struct Kind {
@@ -64,10 +64,12 @@ pub mod kperf {
       pub struct Operation {
         /// `create`, `apply`, `update` (the whole object anew), `patch`, `delete` or `get`.
         pub verb: _rt::String,
-        /// Kind, namespace and name are those of the object. Manifests say them themselves, so `create`, `apply` and `update`
-        /// need them only with a subresource.
+        /// Kind of the object. `create`, `apply` and `update` read kind, namespace and name from the manifest, and need these three
+        /// fields only with a subresource.
         pub of: Kind,
+        /// Namespace of the object; empty for kinds without one.
         pub namespace: _rt::String,
+        /// Name of the object.
         pub name: _rt::String,
         /// What has an address of its own below the object, such as `eviction`, `scale` or `status`; empty = the object.
         /// Of `create`, `update` and `patch`.
@@ -88,6 +90,7 @@ pub mod kperf {
       pub struct Action {
         /// Intended time, in nanoseconds from the first `push`; ascending. Only looked at when the bulk is `scheduled`.
         pub at_ns: u64,
+        /// The requests of the action, in their order.
         pub operations: _rt::Vec::<Operation>,
       }
       impl ::core::fmt::Debug for Action {
@@ -100,11 +103,11 @@ pub mod kperf {
       pub struct BulkOptions {
         /// Name of its phase in the report.
         pub name: _rt::String,
-        /// Actions per second, each at a time computed from its number; 0 = as fast as `in-flight` lets.
+        /// Actions per second, each at a time computed from its number; 0 = as fast as `in_flight` lets.
         pub rate_per_second: f64,
         /// Actions that may be due at once at the start; 0 is taken as 1.
         pub burst: u32,
-        /// True if actions bring their times themselves; `rate-per-second` and `burst` are then not looked at.
+        /// True if actions bring their times themselves; `rate_per_second` and `burst` are then not looked at.
         pub scheduled: bool,
         /// Most actions at once; 0 = 100 when there is a pace, else 10.
         pub in_flight: u32,
@@ -121,10 +124,11 @@ pub mod kperf {
       pub struct BulkOutcome {
         /// Actions that were pushed.
         pub actions: u64,
-        /// Operations that were done, and that failed for good.
+        /// Operations that succeeded.
         pub succeeded: u64,
+        /// Operations that failed for good, after any retries.
         pub failed: u64,
-        /// How many failed by class: `http/409` and `3`.
+        /// Failures by class: the key `http/409` with the value `3`.
         pub errors: _rt::Vec::<Label>,
         /// Messages of the first failures.
         pub messages: _rt::Vec::<_rt::String>,
@@ -132,7 +136,7 @@ pub mod kperf {
         pub length_ns: u64,
         /// Operations answered per second over that time.
         pub achieved_rate: f64,
-        /// Actions that started later than intended because `in-flight` was used up.
+        /// Actions that started later than intended because `in_flight` was used up.
         pub late: u64,
       }
       impl ::core::fmt::Debug for BulkOutcome {
@@ -238,6 +242,14 @@ pub mod kperf {
       /// Creates a namespace that the run then owns; fails with `already-exists` if it is not the run's,
       /// and with `conflict` while it is being deleted. Its Pod Security level is `baseline`, or `restricted` if
       /// the labels ask for it; any other label needs the grant `create:namespaces/privileged`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let namespace = context.name("pods");
+      /// cluster::create_namespace(&namespace, &[])?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn create_namespace(name: &str,labels: &[Label],) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -337,6 +349,13 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Deletes a namespace that the run owns, and returns before it is gone. It is then no longer the run's:
       /// what is left in it needs grants.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// cluster::delete_namespace(&namespace)?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn delete_namespace(name: &str,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -416,6 +435,16 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Waits until the namespaces are gone. Failure codes: `timeout`, which says what holds on.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let began = run::now_ns();
+      /// cluster::delete_namespace(&namespace)?;
+      /// cluster::wait_namespaces_gone(&[namespace], 120_000)?;
+      /// run::report_distribution("namespace_deletion", &[], &[run::now_ns() - began]);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn wait_namespaces_gone(names: &[_rt::String],timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -505,6 +534,18 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Creates an object; gives it back as stored.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let manifest = json!({
+      ///     "apiVersion": "v1", "kind": "ConfigMap",
+      ///     "metadata": { "namespace": namespace, "name": "settings" },
+      /// });
+      /// let stored: Value = serde_json::from_str(&cluster::create(&manifest.to_string())?)?;
+      /// run::report_fact("first version", &stored["metadata"]["resourceVersion"].to_string());
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn create(manifest: &str,) -> ::core::result::Result<_rt::String,Failure>{
         unsafe {
@@ -591,6 +632,18 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Server-side apply, with force; gives it back as stored.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let manifest = json!({
+      ///     "apiVersion": "v1", "kind": "ConfigMap",
+      ///     "metadata": { "namespace": namespace, "name": "settings" },
+      ///     "data": { "mode": "fast" },
+      /// });
+      /// cluster::apply(&manifest.to_string())?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn apply(manifest: &str,) -> ::core::result::Result<_rt::String,Failure>{
         unsafe {
@@ -677,6 +730,17 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// An object as stored. `namespace` is empty for kinds without one.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let exists = match cluster::get(&Kind::new("v1", "ConfigMap"), &namespace, "settings") {
+      ///     Ok(_json) => true,
+      ///     Err(failure) if failure.code == "not-found" => false,
+      ///     Err(failure) => return Err(failure),
+      /// };
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn get(of: &Kind,namespace: &str,name: &str,) -> ::core::result::Result<_rt::String,Failure>{
         unsafe {
@@ -774,6 +838,15 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Objects as stored, all pages, at most 10 000 and 16 MiB: fails with `too-large` beyond.
       /// To follow many objects, use a tracker.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let within = Scope::namespace(&namespace).labels("app=web");
+      /// let pods = cluster::list(&Kind::new("v1", "Pod"), &within)?;
+      /// run::report_metric("web_pods", pods.len() as f64, "objects", &[]);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn list(of: &Kind,within: &Scope,) -> ::core::result::Result<_rt::Vec::<_rt::String>,Failure>{
         unsafe {
@@ -887,7 +960,16 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Changes an object. `patch-type` is `merge`, `json` or `strategic`; `subresource` may be empty.
+      /// Changes an object. `patch_type` is `merge`, `json` or `strategic`; `subresource` may be empty.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let patch = json!({ "data": { "mode": "slow" } }).to_string();
+      /// let kind = Kind::new("v1", "ConfigMap");
+      /// cluster::patch(&kind, &namespace, "settings", "merge", "", &patch)?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn patch(of: &Kind,namespace: &str,name: &str,patch_type: &str,subresource: &str,body: &str,) -> ::core::result::Result<_rt::String,Failure>{
         unsafe {
@@ -992,7 +1074,14 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Deletes an object in the background; not to be there is a success.
+      /// Deletes an object in the background. An object that is gone already is a success.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// cluster::delete(&Kind::new("v1", "ConfigMap"), &namespace, "settings")?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn delete(of: &Kind,namespace: &str,name: &str,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -1082,6 +1171,13 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Deletes every object of a kind that the run created within the scope, and returns before they are gone.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// cluster::delete_all(&Kind::new("v1", "ConfigMap"), &Scope::namespace(&namespace))?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn delete_all(of: &Kind,within: &Scope,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -1175,7 +1271,14 @@ pub mod kperf {
       }
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
-        /// Options that cannot be are the failure of the first call.
+        /// Makes an empty bulk. If the options are invalid, the first call of `push` or `finish` fails.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let bulk = Bulk::new(&BulkOptions::rate("create pods", 50.0).stop_on_failure());
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn new(options: &BulkOptions,) -> Self{
           unsafe {
@@ -1201,6 +1304,21 @@ pub mod kperf {
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
         /// Hands over actions; waits while a thousand of them have not been started.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// for number in 0..10 {
+        ///     bulk.push(&[Action::of(Operation::create(&json!({
+        ///         "apiVersion": "v1", "kind": "Pod",
+        ///         "metadata": { "namespace": namespace, "name": format!("pod-{number}") },
+        ///         "spec": { "containers": [
+        ///             { "name": "pause", "image": "registry.k8s.io/pause:3.10" },
+        ///         ] },
+        ///     })))])?;
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn push(&self,actions: &[Action],) -> ::core::result::Result<(),Failure>{
           unsafe {
@@ -1343,7 +1461,17 @@ pub mod kperf {
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
         /// Waits until every action is done. Fails only when the bulk could not go on: `denied`, `interrupted`,
-        /// or with `stop-on-failure` what failed. Must be called; a bulk that is dropped is cancelled.
+        /// or with `stop_on_failure` what failed. Must be called; a bulk that is dropped is cancelled.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let outcome = bulk.finish()?;
+        /// if let Some(message) = outcome.messages.first() {
+        ///     run::report_finding("warning", "not-created", message);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn finish(&self,) -> ::core::result::Result<BulkOutcome,Failure>{
           unsafe {
@@ -1485,6 +1613,13 @@ pub mod kperf {
         /// address from which this machine reaches them. Needs the grant
         /// `create:validatingwebhookconfigurations.admissionregistration.k8s.io`. Failure codes besides those above: `too-many`
         /// (16 may be open).
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let webhook = cluster::Webhook::start("")?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start(address: &str,) -> ::core::result::Result<Webhook,Failure>{
           unsafe {
@@ -1570,6 +1705,29 @@ pub mod kperf {
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
         /// The `clientConfig` for a webhook configuration or a definition of custom resources: JSON with `url` and `caBundle`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let client: Value = serde_json::from_str(&webhook.client_config())?;
+        /// cluster::create(&json!({
+        ///     "apiVersion": "admissionregistration.k8s.io/v1",
+        ///     "kind": "ValidatingWebhookConfiguration",
+        ///     "metadata": { "name": context.name("slow") },
+        ///     "webhooks": [{
+        ///         "name": "slow.example.com", "clientConfig": client,
+        ///         "sideEffects": "None", "admissionReviewVersions": ["v1"],
+        ///         "namespaceSelector": {
+        ///             "matchLabels": { "kubernetes.io/metadata.name": namespace },
+        ///         },
+        ///         "rules": [{
+        ///             "apiGroups": [""], "apiVersions": ["v1"],
+        ///             "operations": ["CREATE"], "resources": ["configmaps"],
+        ///         }],
+        ///     }],
+        /// }).to_string())?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn client_config(&self,) -> _rt::String{
           unsafe {
@@ -1601,6 +1759,16 @@ pub mod kperf {
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
         /// How long each answer takes from now on; no time unless told.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// // Slow for three seconds.
+        /// webhook.delay(500);
+        /// run::sleep(3_000)?;
+        /// webhook.delay(0);
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn delay(&self,ms: u64,) -> (){
           unsafe {
@@ -1620,7 +1788,16 @@ pub mod kperf {
       }
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
-        /// Calls until now.
+        /// How often API servers have called the webhook until now.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// if webhook.calls() == 0 {
+        ///     run::report_finding("warning", "webhook-unused", "no API server called the webhook");
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn calls(&self,) -> u64{
           unsafe {
@@ -1651,10 +1828,10 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
-      pub type Kind = super::super::super::kperf::benchmark::cluster::Kind;
-      pub type Scope = super::super::super::kperf::benchmark::cluster::Scope;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Kind;
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::cluster::Scope;
       /// A condition on a field of an object.
       #[derive(Clone, PartialEq)]
       pub struct Check {
@@ -1676,6 +1853,7 @@ pub mod kperf {
       /// own: see `tracker`.
       #[derive(Clone, PartialEq)]
       pub struct Milestone {
+        /// The name by which `wait`, `report_latency` and the report know the milestone.
         pub name: _rt::String,
         /// All must hold; none = as soon as the object is seen.
         pub checks: _rt::Vec::<Check>,
@@ -1694,7 +1872,9 @@ pub mod kperf {
       pub struct TrackerOptions {
         /// Names it in the report and in progress.
         pub name: _rt::String,
+        /// The kind of objects to watch.
         pub of: Kind,
+        /// Namespace and selectors of the watch.
         pub within: Scope,
         /// 1 to 32, in the order they are shown.
         pub milestones: _rt::Vec::<Milestone>,
@@ -1709,7 +1889,9 @@ pub mod kperf {
       /// How many objects reached a milestone.
       #[derive(Clone, PartialEq)]
       pub struct MilestoneCount {
+        /// Name of the milestone.
         pub name: _rt::String,
+        /// Objects that reached it, deleted ones included.
         pub reached: u64,
       }
       impl ::core::fmt::Debug for MilestoneCount {
@@ -1717,15 +1899,20 @@ pub mod kperf {
           f.debug_struct("MilestoneCount").field("name", &self.name).field("reached", &self.reached).finish()
         }
       }
+      /// What a tracker has seen until now.
       #[derive(Clone, PartialEq)]
       pub struct TrackerCounts {
-        /// Objects ever seen, and those that are there now.
+        /// Objects ever seen.
         pub seen: u64,
+        /// Objects that exist now.
         pub present: u64,
+        /// A count for each milestone, in their order.
         pub milestones: _rt::Vec::<MilestoneCount>,
-        /// Watch events, how often the watch was begun anew after a break, and how often all was listed again.
+        /// Watch events received.
         pub events: u64,
+        /// How often the watch was begun anew after a break.
         pub reconnects: u64,
+        /// How often all objects were listed again.
         pub relists: u64,
       }
       impl ::core::fmt::Debug for TrackerCounts {
@@ -1741,7 +1928,7 @@ pub mod kperf {
         pub received_ns: u64,
         /// The object's own time, in microseconds since 1970; 0 = it names none.
         pub api_unix_us: u64,
-        /// False when `received-ns` is only the time of learning about it: it was so before the tracker began, or
+        /// False when `received_ns` is only the time of learning about it: it was so before the tracker began, or
         /// happened while the watch was away. Latencies by the clock `received` leave such stamps out.
         pub exact: bool,
       }
@@ -1750,17 +1937,23 @@ pub mod kperf {
           f.debug_struct("Stamp").field("received-ns", &self.received_ns).field("api-unix-us", &self.api_unix_us).field("exact", &self.exact).finish()
         }
       }
-      /// One object: its stamps in the order of the milestones, its captures (JSON; empty = none) in theirs.
+      /// One object that a tracker has seen.
       #[derive(Clone, PartialEq)]
       pub struct Tracked {
+        /// Empty for kinds without one.
         pub namespace: _rt::String,
+        /// Name of the object.
         pub name: _rt::String,
+        /// Tells the object from an earlier one of the same name.
         pub uid: _rt::String,
-        /// When the run sent the request that created it, and had the answer, in nanoseconds from the start of the
-        /// run; 0 = not created by a bulk of this run.
+        /// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
+        /// bulk of this run.
         pub sent_ns: u64,
+        /// When that request was answered, by the same clock.
         pub answered_ns: u64,
+        /// A stamp for each milestone, in their order.
         pub stamps: _rt::Vec::<Stamp>,
+        /// The latest value for each path of `capture`, in their order, as JSON; empty = none.
         pub captures: _rt::Vec::<_rt::String>,
       }
       impl ::core::fmt::Debug for Tracked {
@@ -1818,15 +2011,23 @@ pub mod kperf {
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Latency {
+        /// Objects that reached both milestones.
         pub count: u64,
         /// Objects that lack one of the two.
         pub missing: u64,
+        /// The shortest time.
         pub min_ns: u64,
+        /// The median.
         pub p50_ns: u64,
+        /// The 90th percentile.
         pub p90_ns: u64,
+        /// The 95th percentile.
         pub p95_ns: u64,
+        /// The 99th percentile.
         pub p99_ns: u64,
+        /// The longest time.
         pub max_ns: u64,
+        /// The arithmetic mean.
         pub mean_ns: f64,
       }
       impl ::core::fmt::Debug for Latency {
@@ -1837,6 +2038,18 @@ pub mod kperf {
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
         /// Begins to watch; returns when the initial list has been seen. Needs `list` and `watch`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let tracker = Tracker::start(
+        ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
+        ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
+        ///         .milestone(Milestone::new("ready").when(Check::condition("Ready")))
+        ///         .capture("/spec/nodeName"),
+        /// )?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start(options: &TrackerOptions,) -> ::core::result::Result<Tracker,Failure>{
           unsafe {
@@ -2000,6 +2213,17 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
+        /// How many objects were seen until now, and how many reached each milestone.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let counts = tracker.counts();
+        /// for milestone in &counts.milestones {
+        ///     run::progress(&milestone.name, milestone.reached, counts.seen);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn counts(&self,) -> TrackerCounts{
           unsafe {
@@ -2059,8 +2283,16 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits until at least `count` objects reached the milestone; `timeout` says how many did.
+        /// Waits until at least `count` objects reached the milestone. The failure `timeout` says how many did.
         /// The milestone `gone` counts what was deleted, `present` waits for at most `count` to be there.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// // Ten pods, within a minute.
+        /// tracker.wait("ready", 10, 60_000)?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn wait(&self,milestone: &str,count: u64,timeout_ms: u64,) -> ::core::result::Result<(),Failure>{
           unsafe {
@@ -2142,6 +2374,23 @@ pub mod kperf {
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
         /// At most 1000 objects from `offset`, in the order they were first seen; an empty list ends it.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let mut pods = Vec::new();
+        /// loop {
+        ///     let page = tracker.objects(pods.len() as u64);
+        ///     if page.is_empty() {
+        ///         break;
+        ///     }
+        ///     pods.extend(page);
+        /// }
+        /// for pod in pods {
+        ///     kperf_sdk::info!("{} is on the node {}", pod.name, pod.captures[0]);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn objects(&self,offset: u64,) -> _rt::Vec::<Tracked>{
           unsafe {
@@ -2246,6 +2495,15 @@ pub mod kperf {
         /// Puts the times between two milestones into the report as the distribution `name`, over the objects that
         /// reached both; returns what it put. `from` and `to` are milestones, or `sent` and `answered` for `from`.
         /// `clock` is `received` or `api`. A negative difference counts as 0, one from `sent` as missing.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
+        /// let is_fast = startup.p99_ns < 5_000_000_000;
+        /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn report_latency(&self,name: &str,labels: &[Label],from: &str,to: &str,clock: &str,) -> ::core::result::Result<Latency,Failure>{
           unsafe {
@@ -2376,6 +2634,14 @@ pub mod kperf {
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
         /// Puts every object with its stamps into the report.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// tracker.wait("ready", 10, 60_000)?;
+        /// tracker.report_objects();
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn report_objects(&self,) -> (){
           unsafe {
@@ -2396,6 +2662,14 @@ pub mod kperf {
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
         /// Ends the watch; what was seen stays readable.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// tracker.stop();
+        /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn stop(&self,) -> (){
           unsafe {
@@ -2418,7 +2692,7 @@ pub mod kperf {
 
     /// Load phases, in the foreground and in the background, through the load engine. Each request is checked against
     /// the grants as a call of `cluster` is; one that is refused ends the phase as `failed`, with the missing grant.
-    /// Nobody labels what a load writes, so POST, PUT and PATCH are for the run's own namespaces only, whatever is granted.
+    /// Objects that a load writes get no label of the run, so POST, PUT and PATCH are for the run's own namespaces only, whatever is granted.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod load {
       #[used]
@@ -2427,16 +2701,23 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       /// What a phase came to; the whole of it is in the report.
       #[derive(Clone, PartialEq)]
       pub struct Outcome {
+        /// Requests that were sent.
         pub sent: u64,
+        /// Requests that succeeded.
         pub succeeded: u64,
+        /// Requests that failed.
         pub failed: u64,
+        /// How long the load ran.
         pub length_ns: u64,
+        /// Requests per second over that time.
         pub achieved_rate: f64,
+        /// Median of the response times, which run from the moment a request was due.
         pub response_p50_ns: u64,
+        /// Their 99th percentile.
         pub response_p99_ns: u64,
         /// `completed`, `interrupted` or `failed`.
         pub ended: _rt::String,
@@ -2501,6 +2782,20 @@ pub mod kperf {
         /// `runners` share the work, 0 is taken as 1: each of them does the whole profile. Where they run is the user's choice: as
         /// one load from this process, with rate, total, connections and clients so many times as large, or as a group of
         /// processes in the cluster. Returns when connections stand and it is sending.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let profile = json!({ "version": 1, "specs": [{
+        ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
+        ///     "requests": [{
+        ///         "shares": 1,
+        ///         "staleList": { "version": "v1", "resource": "pods", "namespace": namespace },
+        ///     }],
+        /// }] });
+        /// let phase = load::Phase::start("lists", &profile.to_string(), 1)?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<Phase,Failure>{
           unsafe {
@@ -2590,6 +2885,15 @@ pub mod kperf {
         #[allow(unused_unsafe, clippy::all)]
         /// Waits for its end, at most so long, and says whether it has ended: a pause for work that goes on as long as
         /// the load does. Failure code: `interrupted`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// while !phase.ended_within(1_000)? {
+        ///     run::progress("pods during the load", tracker.counts().present, 0);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn ended_within(&self,timeout_ms: u64,) -> ::core::result::Result<bool,Failure>{
           unsafe {
@@ -2672,6 +2976,16 @@ pub mod kperf {
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
         /// Waits for its end. Of several specs the outcome is that of all together.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let outcome = phase.wait()?;
+        /// if outcome.ended == "failed" {
+        ///     return Err(Failure::new("load", outcome.reason));
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn wait(&self,) -> ::core::result::Result<Outcome,Failure>{
           unsafe {
@@ -2776,7 +3090,16 @@ pub mod kperf {
       }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
-        /// Ends it early, then waits.
+        /// Ends the load early, and waits for its outcome.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// // The load lasts as long as the pods take to start.
+        /// tracker.wait("ready", 10, 60_000)?;
+        /// let outcome = phase.stop()?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn stop(&self,) -> ::core::result::Result<Outcome,Failure>{
           unsafe {
@@ -2893,17 +3216,21 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// Nodes of one shape. Each is named `<name>-<number>` from 0, and has the labels `type=kperf-virtualnodes` and
       /// `alpha.kperf.io/nodepool=<name>`. The taint `kperf.io/nodepool` (`NoSchedule`) keeps off what does not tolerate it.
       #[derive(Clone, PartialEq)]
       pub struct Pool {
+        /// Name of the pool, and beginning of the names of its nodes.
         pub name: _rt::String,
+        /// Number of nodes.
         pub nodes: u32,
-        /// What each node has to give; `cpu` in cores.
+        /// Cores of each node.
         pub cpu: u32,
+        /// Memory of each node.
         pub memory_gib: u32,
+        /// Most pods on one node.
         pub max_pods: u32,
         /// More labels of the nodes.
         pub labels: _rt::Vec::<Label>,
@@ -2916,6 +3243,20 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a pool; returns when its nodes are ready. The host deletes it when the run is over, after the run's objects.
       /// Failure codes besides those of `cluster`: `already-exists`, when there is a pool of that name.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// nodes::add_pool(&nodes::Pool {
+      ///     name: context.name("small"),
+      ///     nodes: 10,
+      ///     cpu: 8,
+      ///     memory_gib: 32,
+      ///     max_pods: 110,
+      ///     labels: vec![("size", "small").into()],
+      /// })?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn add_pool(pool: &Pool,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -3015,6 +3356,13 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Deletes a pool that the run added.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// nodes::delete_pool(&context.name("small"))?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn delete_pool(name: &str,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -3106,14 +3454,15 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// How many requests took at most so long.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Bucket {
         /// Infinite in the last one, which counts all.
         pub at_most_seconds: f64,
+        /// Requests in this bucket and in those before it.
         pub count: u64,
       }
       impl ::core::fmt::Debug for Bucket {
@@ -3130,6 +3479,7 @@ pub mod kperf {
         pub group: _rt::String,
         /// Plural; empty for what is no resource.
         pub resource: _rt::String,
+        /// For example `status`; empty = the object itself.
         pub subresource: _rt::String,
         /// How much they were about: `resource` (one object), `namespace` or `cluster`.
         pub scope: _rt::String,
@@ -3146,7 +3496,9 @@ pub mod kperf {
       pub struct Measure {
         /// For example `server_queue_wait`.
         pub name: _rt::String,
+        /// Tell measures of one name apart, for example by verb and resource.
         pub labels: _rt::Vec::<Label>,
+        /// In `unit`.
         pub value: f64,
         /// Base unit.
         pub unit: _rt::String,
@@ -3266,7 +3618,14 @@ pub mod kperf {
       
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// Begins now.
+        /// Reads the counters of the servers now, as the base of later differences.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let reading = servers::Reading::start()?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start() -> ::core::result::Result<Reading,Failure>{
           unsafe {
@@ -3348,7 +3707,17 @@ pub mod kperf {
       }
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// What was answered since then.
+        /// The requests that the servers answered since `start`, by kind.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let answered = reading.answered()?;
+        /// let lists = answered.iter().filter(|kind| kind.verb == "LIST");
+        /// let count: u64 = lists.filter_map(|kind| kind.times.last()).map(|all| all.count).sum();
+        /// run::report_metric("lists_answered", count as f64, "objects", &[]);
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn answered(&self,) -> ::core::result::Result<_rt::Vec::<Answered>,Failure>{
           unsafe {
@@ -3473,7 +3842,16 @@ pub mod kperf {
       }
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// What the servers did since then, in numbers. Since 0.1.1.
+        /// What the servers did since `start`, in numbers. Since 0.1.1.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// for measure in reading.measures()? {
+        ///     kperf_sdk::info!("{} is {} {}", measure.name, measure.value, measure.unit);
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn measures(&self,) -> ::core::result::Result<_rt::Vec::<Measure>,Failure>{
           unsafe {
@@ -3609,6 +3987,13 @@ pub mod kperf {
         #[allow(unused_unsafe, clippy::all)]
         /// Begins to ask, with so long between two questions, at least 10 ms. Failure codes: `invalid`, `too-many` (16 may be
         /// open).
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let probe = servers::Probe::start(100)?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start(every_ms: u64,) -> ::core::result::Result<Probe,Failure>{
           unsafe {
@@ -3691,6 +4076,16 @@ pub mod kperf {
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
         /// Stops asking, or goes on.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// // These two seconds do not count.
+        /// probe.pause(true);
+        /// run::sleep(2_000)?;
+        /// probe.pause(false);
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn pause(&self,paused: bool,) -> (){
           unsafe {
@@ -3710,7 +4105,15 @@ pub mod kperf {
       }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
-        /// What was found until now.
+        /// The answers until now.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let longest = probe.found().longest_not_ready_ns as f64 / 1e9;
+        /// run::report_metric("longest_outage", longest, "seconds", &[]);
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn found(&self,) -> Readiness{
           unsafe {
@@ -3744,7 +4147,7 @@ pub mod kperf {
 
     }
 
-    /// The Prometheus that the user named with `--prometheus`. He names it for the plugin that he runs: no grant is needed.
+    /// The Prometheus that the user named with `--prometheus`. Queries need no grant.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod prometheus {
       #[used]
@@ -3753,11 +4156,12 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// The value of one series.
       #[derive(Clone, PartialEq)]
       pub struct Sample {
+        /// Labels of the series.
         pub labels: _rt::Vec::<Label>,
         /// Never NaN: such samples are left out.
         pub value: f64,
@@ -3770,6 +4174,15 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Asks for the values of an expression now. Failure codes: `not-found` when the user named no Prometheus, `invalid`
       /// when it refuses the expression, `unreachable`, `too-large` (more than 100 000 samples), `interrupted`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
+      ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
+      /// }
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn query(expression: &str,) -> ::core::result::Result<_rt::Vec::<Sample>,Failure>{
         unsafe {
@@ -3905,9 +4318,9 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
-      pub type Reading = super::super::super::kperf::benchmark::servers::Reading;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::benchmark::servers::Reading;
       /// How a program ended.
       #[derive(Clone, PartialEq)]
       pub struct ProgramEnd {
@@ -3921,7 +4334,7 @@ pub mod kperf {
           f.debug_struct("ProgramEnd").field("exit-code", &self.exit_code).field("output", &self.output).finish()
         }
       }
-      /// A program of the user's machine, for commands that his own files name. The user allows each by name (`--allow`).
+      /// A program of the user's machine, for commands that the user's files name. Each must be allowed by name (`--allow`).
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -3988,11 +4401,15 @@ pub mod kperf {
       pub struct Second {
         /// When it began, in nanoseconds from the start of the run.
         pub begin_ns: u64,
+        /// Requests that were sent in it.
         pub sent: u64,
+        /// Requests that succeeded in it.
         pub succeeded: u64,
+        /// Requests that failed in it.
         pub failed: u64,
-        /// 0 if nothing was answered.
+        /// Median of the response times; 0 if nothing was answered.
         pub response_p50_ns: u64,
+        /// Their 99th percentile; 0 if nothing was answered.
         pub response_p99_ns: u64,
       }
       impl ::core::fmt::Debug for Second {
@@ -4003,6 +4420,14 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Reads a text file below the folder that the user gave with `--files`, by its path relative to it. Credentials are
       /// not read. At most 4 MiB. Failure codes: `not-found`, `denied`, `too-large`, `invalid`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// // With `--files manifests`, this is manifests/pod.json.
+      /// let pod: Value = serde_json::from_str(&run::read_file("pod.json")?)?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn read_file(path: &str,) -> ::core::result::Result<_rt::String,Failure>{
         unsafe {
@@ -4089,9 +4514,17 @@ pub mod kperf {
       }
       impl Program {
         #[allow(unused_unsafe, clippy::all)]
-        /// Starts it in his folder, with his environment, and with a `KUBECONFIG` for the cluster of the run. It ends with
+        /// Starts the program in the user's folder and environment, with a `KUBECONFIG` for the cluster of the run. It ends with
         /// the run at the latest, with all that it started. With `expand`, variables of that environment are filled in where
         /// words name them, `$HOME` or `${HOME}`. Failure codes: `denied`, `not-found`, `invalid`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// // Needs `--allow kubectl`.
+        /// let program = run::Program::start(&["kubectl".into(), "version".into()], false)?;
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn start(command: &[_rt::String],expand: bool,) -> ::core::result::Result<Program,Failure>{
           unsafe {
@@ -4187,6 +4620,16 @@ pub mod kperf {
       impl Program {
         #[allow(unused_unsafe, clippy::all)]
         /// Waits until it ends; when the time is over it is ended. Failure codes: `invalid`, `interrupted`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let end = program.wait(30_000)?;
+        /// if end.exit_code != 0 {
+        ///     return Err(Failure::new("kubectl", end.output));
+        /// }
+        /// # Ok(()) }
+        /// ```
         #[allow(async_fn_in_trait)]
         pub fn wait(&self,timeout_ms: u64,) -> ::core::result::Result<ProgramEnd,Failure>{
           unsafe {
@@ -4275,6 +4718,15 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Nanoseconds since the start of the run.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let began = run::now_ns();
+      /// cluster::list(&Kind::new("v1", "Pod"), &Scope::namespace(&namespace))?;
+      /// let took_ns = run::now_ns() - began;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn now_ns() -> u64{
         unsafe {
@@ -4293,7 +4745,15 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Waits. Failure code: `interrupted`.
+      /// Waits for so many milliseconds. Failure code: `interrupted`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// // Ctrl-C ends the pause with a failure, which `?` passes on.
+      /// run::sleep(1_000)?;
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn sleep(ms: u64,) -> ::core::result::Result<(),Failure>{
         unsafe {
@@ -4371,6 +4831,16 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Shows what is being done: one line; `total` 0 = unknown. `done` may count what was pushed to a bulk of the same
       /// name: unfinished actions are not counted as done.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// for round in 1..=3 {
+      ///     run::sleep(100)?;
+      ///     run::progress("rounds", round, 3);
+      /// }
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn progress(what: &str,done: u64,total: u64,) -> (){
         unsafe {
@@ -4392,6 +4862,13 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Says what this run does, with its numbers, for whoever reads the report; said again, it replaces what was said.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::describe("Starts 10 pods while 8 clients list them 100 times a second.");
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn describe(text: &str,) -> (){
         unsafe {
@@ -4413,6 +4890,13 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a fact about what was run to the report: a size, a setting that was derived. `value` is JSON.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::report_fact("image", &json!("registry.k8s.io/pause:3.10").to_string());
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn report_fact(name: &str,value: &str,) -> (){
         unsafe {
@@ -4437,6 +4921,14 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a number to the report. Base units: `seconds`, `bytes`, `ratio`, `objects`, `objects-per-second`, …
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// // Users limit it with `--threshold 'throughput >= 40'`.
+      /// run::report_metric("throughput", 48.5, "objects-per-second", &[("kind", "Pod").into()]);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn report_metric(name: &str,value: f64,unit: &str,labels: &[Label],) -> (){
         unsafe {
@@ -4480,6 +4972,14 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a distribution of times to the report.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// // Users limit it with `--threshold 'failover p99 <= 2s'`.
+      /// run::report_distribution("failover", &[], &[1_200_000_000, 900_000_000, 1_500_000_000]);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn report_distribution(name: &str,labels: &[Label],values_ns: &[u64],) -> (){
         unsafe {
@@ -4526,6 +5026,15 @@ pub mod kperf {
       /// distributions and metrics those that were reported with it as the label `part`. With a reading, what the API servers
       /// did since then is in it as well. Limits are written as for `--threshold`; one without comparison and number is only
       /// measured: `response p50`. Failure codes: `invalid`, and those of `servers`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// // `lists` is the name that a load was started with.
+      /// let judged = run::judge("lists", &["response p99 <= 100ms".into()], Some(&reading))?;
+      /// let verdict = Verdict::passed_if(judged[0].passed, "lists must take at most 100 ms");
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn judge(part: &str,limits: &[_rt::String],since: ::core::option::Option<&Reading>,) -> ::core::result::Result<_rt::Vec::<Judged>,Failure>{
         unsafe {
@@ -4661,6 +5170,15 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// The seconds of the loads of this name until now, in their order. Empty for loads that a runner group sends. Since 0.1.1.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let seconds = run::seconds("lists");
+      /// let with_failures = seconds.iter().filter(|second| second.failed > 0).count();
+      /// run::report_metric("time_with_failures", with_failures as f64, "seconds", &[]);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn seconds(part: &str,) -> _rt::Vec::<Second>{
         unsafe {
@@ -4693,6 +5211,13 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Says that the run's answer rests on the loads of this name. Whether the load generator was fast enough is then judged by
       /// them alone: a benchmark may have driven others beyond what was possible on purpose.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::conclude_from("lists");
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn conclude_from(part: &str,) -> (){
         unsafe {
@@ -4715,6 +5240,14 @@ pub mod kperf {
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a document that another tool writes about such a run, as that tool writes it: its name there, labels, and the
       /// text, at most 4 MiB. Exporters that write the files of that tool write it.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let summary = json!({ "pods": 10 }).to_string();
+      /// run::report_document("summary", &[("job", "density").into()], &summary);
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn report_document(name: &str,labels: &[Label],text: &str,) -> (){
         unsafe {
@@ -4758,6 +5291,13 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds something to be read: `info`, `warning` or `error`, a slug, a sentence.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::report_finding("warning", "few-pods", "10 pods are too few for a 99th percentile");
+      /// # Ok(()) }
+      /// ```
       #[allow(async_fn_in_trait)]
       pub fn report_finding(severity: &str,code: &str,message: &str,) -> (){
         unsafe {
@@ -4800,7 +5340,9 @@ pub mod kperf {
       /// One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
       #[derive(Clone, PartialEq)]
       pub struct Label {
+        /// For example `phase`.
         pub key: _rt::String,
+        /// May be empty.
         pub value: _rt::String,
       }
       impl ::core::fmt::Debug for Label {
@@ -4809,15 +5351,15 @@ pub mod kperf {
         }
       }
       /// Why a call failed, in either direction.
-      ///
-      /// `code` is a short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …):
-      /// act on the slugs you know and treat the others as fatal. `message` is one sentence for the user.
-      /// `hints` carry what to do next, and anything a later version wants to add. Known: `key`, the
-      /// configuration key that an `invalid-config` is about; the host adds where the user wrote it.
       #[derive(Clone, PartialEq)]
       pub struct Failure {
+        /// A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
+        /// treat the others as fatal.
         pub code: _rt::String,
+        /// One sentence for the user.
         pub message: _rt::String,
+        /// What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
+        /// `invalid-config` is about; the host adds where the user wrote it.
         pub hints: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Failure {
@@ -4864,7 +5406,7 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// How much a message matters, least first.
       #[repr(u8)]
       #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
@@ -4989,8 +5531,8 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// A file or standard output. A file appears under its name only after `finish`, whole or not at all.
 
       #[derive(Debug)]
@@ -5044,7 +5586,9 @@ pub mod kperf {
         pub method: _rt::String,
         /// Appended to the destination's URL; percent-encoded; must not climb out of it.
         pub path: _rt::String,
+        /// For example `content-type`.
         pub headers: _rt::Vec::<Label>,
+        /// Empty = none.
         pub body: _rt::Vec::<u8>,
         /// True if the host may send it again after a failure that says nothing about it
         /// (connection errors, 429, 502, 503, 504).
@@ -5058,6 +5602,7 @@ pub mod kperf {
       /// What a destination answered.
       #[derive(Clone, PartialEq)]
       pub struct Receipt {
+        /// HTTP status.
         pub status: u32,
         /// Headers of the answer, their names in lower case; values that are no text are left out.
         pub headers: _rt::Vec::<Label>,
@@ -5634,7 +6179,7 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Failure = super::super::super::kperf::core::vocabulary::Failure;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[allow(unused_unsafe, clippy::all)]
       /// The bytes of a file from `offset` on, as many as the host has ready: 1 to 1 MiB, none at the end of the file. One
       /// that is compressed by gzip is read as what it holds. Ask for what follows the last page: any other offset is reached by
@@ -5738,7 +6283,7 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      pub type Label = super::super::super::kperf::core::vocabulary::Label;
+      #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       /// A request shape, declared once at `open`. Its index in `opened.templates` is its id.
       #[derive(Clone, PartialEq)]
       pub struct Template {
@@ -5807,7 +6352,7 @@ pub mod kperf {
         pub arena: _rt::Vec::<u8>,
         /// Columns that are seldom needed. Known:
         /// `hold-ms` (a number: how many milliseconds a request of the kind `watch` is held, instead of its template's hint);
-        /// `deadline-ms` (a number: how many milliseconds an answer is waited for, if that is less than the profile's own
+        /// `deadline_ms` (a number: how many milliseconds an answer is waited for, if that is less than the profile's own
         /// deadline; a wait for a stream before it may take as long, and each further attempt);
         /// `header:NAME` (a text: the request's own value of a header that its template does not have, for example
         /// `header:if-match`; the template's alone are `accept`, `accept-encoding`, `content-type` and `user-agent`).
@@ -5833,7 +6378,7 @@ pub mod kperf {
         /// How long the client waits for an answer, in milliseconds; 0 = unlimited.
         /// First-party generators send it as the query parameter `timeout`.
         pub deadline_ms: u64,
-        /// Facts by name; unknown ones are to be ignored. Known: `run-id`, `phase`, `entry`.
+        /// Facts by name; unknown ones are to be ignored. Known: `run_id`, `phase`, `entry`.
         pub labels: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for OpenContext {
@@ -5885,8 +6430,9 @@ pub mod exports {
         super::super::super::super::__link_custom_section_describing_imports;
         
         use super::super::super::super::_rt;
-        pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-        pub type Label = super::super::super::super::kperf::core::vocabulary::Label;
+        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+        #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+        /// What the host tells a benchmark about its run.
         #[derive(Clone, PartialEq)]
         pub struct RunContext {
           /// The value of the label `kperf-host.io/run`, unique to this run.
@@ -5895,9 +6441,10 @@ pub mod exports {
           pub seed: u64,
           /// When the run started, in microseconds since 1970.
           pub start_unix_us: u64,
-          /// Nothing is to be created: say with `progress` and `report-finding` what would be. Changes, loads and programs are
+          /// Nothing is to be created: say with `progress` and `report_finding` what would be. Changes, loads and programs are
           /// `denied`.
           pub dry_run: bool,
+          /// Labels that the user gave the run.
           pub labels: _rt::Vec::<Label>,
         }
         impl ::core::fmt::Debug for RunContext {
@@ -5908,6 +6455,7 @@ pub mod exports {
         /// How it went, for the summary and the exit code.
         #[derive(Clone, PartialEq)]
         pub struct Verdict {
+          /// False ends the run with exit code 3.
           pub passed: bool,
           /// One sentence; may be empty.
           pub message: _rt::String,
@@ -6144,7 +6692,7 @@ pub mod core {
     super::super::super::super::__link_custom_section_describing_imports;
     
     use super::super::super::super::_rt;
-    pub type PluginInfo = super::super::super::super::kperf::core::vocabulary::PluginInfo;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::PluginInfo;
     #[doc(hidden)]
     #[allow(non_snake_case, unused_unsafe)]
     pub unsafe fn _export_describe_cabi<T_: Guest>() -> *mut u8 { unsafe {#[cfg(target_arch="wasm32")]
@@ -6241,15 +6789,18 @@ pub mod report {
     super::super::super::super::__link_custom_section_describing_imports;
     
     use super::super::super::super::_rt;
-    pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-    pub type Label = super::super::super::super::kperf::core::vocabulary::Label;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
+    /// What the host tells an exporter about its run.
     #[derive(Clone, PartialEq)]
     pub struct BeginContext {
+      /// Unique to this run.
       pub run_id: _rt::String,
       /// The destination to use unless the configuration says otherwise. Always declared.
       pub sink: _rt::String,
       /// `file`, `directory`, `stdout` or `http`.
       pub sink_kind: _rt::String,
+      /// Facts by name; unknown ones are to be ignored.
       pub labels: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for BeginContext {
@@ -6633,8 +7184,8 @@ pub mod tool {
     super::super::super::super::__link_custom_section_describing_imports;
     
     use super::super::super::super::_rt;
-    pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-    pub type Label = super::super::super::super::kperf::core::vocabulary::Label;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
     /// A program with its arguments; never a line for a shell.
     #[derive(Clone, PartialEq)]
     pub struct Command {
@@ -6653,6 +7204,7 @@ pub mod tool {
     /// A port that the server listens on.
     #[derive(Clone, PartialEq)]
     pub struct Port {
+      /// For example 5201.
       pub number: u16,
       /// `tcp` or `udp`.
       pub protocol: _rt::String,
@@ -6712,6 +7264,7 @@ pub mod tool {
       pub arguments: _rt::Vec::<_rt::String>,
       /// At most 16 MiB. Both streams mixed where only one was kept. Bytes that are no UTF-8 are replaced.
       pub stdout: _rt::String,
+      /// Standard error, where it was kept apart.
       pub stderr: _rt::String,
       /// Absent when it did not exit by itself, or nobody knows.
       pub exit_code: ::core::option::Option<i32>,
@@ -7418,10 +7971,10 @@ pub mod workload {
     super::super::super::super::__link_custom_section_describing_imports;
     
     use super::super::super::super::_rt;
-    pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-    pub type Template = super::super::super::super::kperf::workload::requests::Template;
-    pub type Batch = super::super::super::super::kperf::workload::requests::Batch;
-    pub type OpenContext = super::super::super::super::kperf::workload::requests::OpenContext;
+    #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+    #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Template;
+    #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Batch;
+    #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::OpenContext;
     /// One stream of requests, owned by one shard.
 
     #[derive(Debug)]
@@ -8219,9 +8772,9 @@ pub mod feedback {
   super::super::super::super::__link_custom_section_describing_imports;
   
   use super::super::super::super::_rt;
-  pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-  pub type Outcomes = super::super::super::super::kperf::workload::requests::Outcomes;
-  pub type Source = super::super::super::super::exports::kperf::workload::generator::Source;
+  #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+  #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Outcomes;
+  #[doc(hidden)] pub use super::super::super::super::exports::kperf::workload::generator::Source;
   pub type SourceBorrow<'a> = super::super::super::super::exports::kperf::workload::generator::SourceBorrow<'a>;
   #[doc(hidden)]
   #[allow(non_snake_case, unused_unsafe)]
@@ -8410,8 +8963,8 @@ pub mod arrivals {
   super::super::super::super::__link_custom_section_describing_imports;
   
   use super::super::super::super::_rt;
-  pub type Failure = super::super::super::super::kperf::core::vocabulary::Failure;
-  pub type Source = super::super::super::super::exports::kperf::workload::generator::Source;
+  #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
+  #[doc(hidden)] pub use super::super::super::super::exports::kperf::workload::generator::Source;
   pub type SourceBorrow<'a> = super::super::super::super::exports::kperf::workload::generator::SourceBorrow<'a>;
   #[doc(hidden)]
   #[allow(non_snake_case, unused_unsafe)]

@@ -9,6 +9,8 @@ use wit_bindgen_rust::Opts;
 use wit_component::StringEncoding;
 use wit_parser::{PackageId, Resolve};
 
+use crate::manual;
+
 /// One set of types serves all worlds. A plugin becomes a component of one world through the export macro that it uses.
 const EVERYTHING: &str = "
     package kperf:sdk;
@@ -126,6 +128,7 @@ fn bindings(
 }
 
 fn rust(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
+    manual::add_examples(&mut resolve)?;
     let package = resolve.push_str("everything.wit", EVERYTHING)?;
     let world = resolve.select_world(&[package], Some("everything"))?;
     let options = Opts {
@@ -143,7 +146,7 @@ fn rust(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
         .iter()
         .next()
         .ok_or_else(|| anyhow::anyhow!("the generator wrote nothing"))?;
-    Ok(source.to_vec())
+    Ok(manual::for_readers(&resolve, str::from_utf8(source)?).into_bytes())
 }
 
 /// The JSON Schema of the report, as its types say it.

@@ -8,6 +8,7 @@
 //! documentation and order of items do not matter; order of fields and cases does.
 
 pub mod generated;
+mod manual;
 mod signature;
 
 use std::{

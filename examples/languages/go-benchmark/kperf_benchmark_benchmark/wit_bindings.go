@@ -17,6 +17,7 @@ import (
 type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 
+// What the host tells a benchmark about its run.
 type RunContext struct {
 	// The value of the label `kperf-host.io/run`, unique to this run.
 	RunId string
@@ -27,11 +28,13 @@ type RunContext struct {
 	// Nothing is to be created: say with `progress` and `report-finding` what would be. Changes, loads and programs are
 	// `denied`.
 	DryRun bool
+	// Labels that the user gave the run.
 	Labels []kperf_core_vocabulary.Label
 }
 
 // How it went, for the summary and the exit code.
 type Verdict struct {
+	// False ends the run with exit code 3.
 	Passed bool
 	// One sentence; may be empty.
 	Message string

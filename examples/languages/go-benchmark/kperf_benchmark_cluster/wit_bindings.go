@@ -43,11 +43,13 @@ type Scope struct {
 type Operation struct {
 	// `create`, `apply`, `update` (the whole object anew), `patch`, `delete` or `get`.
 	Verb string
-	// Kind, namespace and name are those of the object. Manifests say them themselves, so `create`, `apply` and `update`
-	// need them only with a subresource.
-	Of        Kind
+	// Kind of the object. `create`, `apply` and `update` read kind, namespace and name from the manifest, and need these three
+	// fields only with a subresource.
+	Of Kind
+	// Namespace of the object; empty for kinds without one.
 	Namespace string
-	Name      string
+	// Name of the object.
+	Name string
 	// What has an address of its own below the object, such as `eviction`, `scale` or `status`; empty = the object.
 	// Of `create`, `update` and `patch`.
 	Subresource string
@@ -61,7 +63,8 @@ type Operation struct {
 // Operations that are done one after the other, as one unit of the pace.
 type Action struct {
 	// Intended time, in nanoseconds from the first `push`; ascending. Only looked at when the bulk is `scheduled`.
-	AtNs       uint64
+	AtNs uint64
+	// The requests of the action, in their order.
 	Operations []Operation
 }
 
@@ -85,10 +88,11 @@ type BulkOptions struct {
 type BulkOutcome struct {
 	// Actions that were pushed.
 	Actions uint64
-	// Operations that were done, and that failed for good.
+	// Operations that succeeded.
 	Succeeded uint64
-	Failed    uint64
-	// How many failed by class: `http/409` and `3`.
+	// Operations that failed for good, after any retries.
+	Failed uint64
+	// Failures by class: the key `http/409` with the value `3`.
 	Errors []kperf_core_vocabulary.Label
 	// Messages of the first failures.
 	Messages []string

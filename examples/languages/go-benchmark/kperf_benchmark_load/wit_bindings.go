@@ -22,12 +22,19 @@ type Failure = kperf_core_vocabulary.Failure
 
 // What a phase came to; the whole of it is in the report.
 type Outcome struct {
-	Sent          uint64
-	Succeeded     uint64
-	Failed        uint64
-	LengthNs      uint64
-	AchievedRate  float64
+	// Requests that were sent.
+	Sent uint64
+	// Requests that succeeded.
+	Succeeded uint64
+	// Requests that failed.
+	Failed uint64
+	// How long the load ran.
+	LengthNs uint64
+	// Requests per second over that time.
+	AchievedRate float64
+	// Median of the response times, which run from the moment a request was due.
 	ResponseP50Ns uint64
+	// Their 99th percentile.
 	ResponseP99Ns uint64
 	// `completed`, `interrupted` or `failed`.
 	Ended string

@@ -24,12 +24,16 @@ type Label = kperf_core_vocabulary.Label
 // Nodes of one shape. Each is named `<name>-<number>` from 0, and has the labels `type=kperf-virtualnodes` and
 // `alpha.kperf.io/nodepool=<name>`. The taint `kperf.io/nodepool` (`NoSchedule`) keeps off what does not tolerate it.
 type Pool struct {
-	Name  string
+	// Name of the pool, and beginning of the names of its nodes.
+	Name string
+	// Number of nodes.
 	Nodes uint32
-	// What each node has to give; `cpu` in cores.
-	Cpu       uint32
+	// Cores of each node.
+	Cpu uint32
+	// Memory of each node.
 	MemoryGib uint32
-	MaxPods   uint32
+	// Most pods on one node.
+	MaxPods uint32
 	// More labels of the nodes.
 	Labels []kperf_core_vocabulary.Label
 }

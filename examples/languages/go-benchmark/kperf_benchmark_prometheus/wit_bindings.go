@@ -23,6 +23,7 @@ type Label = kperf_core_vocabulary.Label
 
 // The value of one series.
 type Sample struct {
+	// Labels of the series.
 	Labels []kperf_core_vocabulary.Label
 	// Never NaN: such samples are left out.
 	Value float64

@@ -34,7 +34,7 @@ type ProgramEnd struct {
 //go:wasmimport kperf:benchmark/run@0.1.1 [resource-drop]program
 func resourceDropProgram(handle int32)
 
-// A program of the user's machine, for commands that his own files name. The user allows each by name (`--allow`).
+// A program of the user's machine, for commands that the user's files name. Each must be allowed by name (`--allow`).
 type Program struct {
 	handle *witRuntime.Handle
 }
@@ -88,12 +88,16 @@ type Judged struct {
 // A second of a load, or its last part.
 type Second struct {
 	// When it began, in nanoseconds from the start of the run.
-	BeginNs   uint64
-	Sent      uint64
+	BeginNs uint64
+	// Requests that were sent in it.
+	Sent uint64
+	// Requests that succeeded in it.
 	Succeeded uint64
-	Failed    uint64
-	// 0 if nothing was answered.
+	// Requests that failed in it.
+	Failed uint64
+	// Median of the response times; 0 if nothing was answered.
 	ResponseP50Ns uint64
+	// Their 99th percentile; 0 if nothing was answered.
 	ResponseP99Ns uint64
 }
 

@@ -25,7 +25,8 @@ type Label = kperf_core_vocabulary.Label
 type Bucket struct {
 	// Infinite in the last one, which counts all.
 	AtMostSeconds float64
-	Count         uint64
+	// Requests in this bucket and in those before it.
+	Count uint64
 }
 
 // Requests of one kind.
@@ -35,7 +36,8 @@ type Answered struct {
 	// Empty for the core group.
 	Group string
 	// Plural; empty for what is no resource.
-	Resource    string
+	Resource string
+	// For example `status`; empty = the object itself.
 	Subresource string
 	// How much they were about: `resource` (one object), `namespace` or `cluster`.
 	Scope string
@@ -46,9 +48,11 @@ type Answered struct {
 // A number of the API servers, as the report has it. Later versions add names.
 type Measure struct {
 	// For example `server_queue_wait`.
-	Name   string
+	Name string
+	// Tell measures of one name apart, for example by verb and resource.
 	Labels []kperf_core_vocabulary.Label
-	Value  float64
+	// In `unit`.
+	Value float64
 	// Base unit.
 	Unit string
 }

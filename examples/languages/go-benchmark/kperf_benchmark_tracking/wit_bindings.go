@@ -39,6 +39,7 @@ type Check struct {
 // A point in the life of an object, reached once. The words `gone`, `present`, `sent` and `answered` are the host's
 // own: see `tracker`.
 type Milestone struct {
+	// The name by which `wait`, `report-latency` and the report know the milestone.
 	Name string
 	// All must hold; none = as soon as the object is seen.
 	Checks []Check
@@ -51,8 +52,10 @@ type Milestone struct {
 // What to track.
 type TrackerOptions struct {
 	// Names it in the report and in progress.
-	Name   string
-	Of     kperf_benchmark_cluster.Kind
+	Name string
+	// The kind of objects to watch.
+	Of kperf_benchmark_cluster.Kind
+	// Namespace and selectors of the watch.
 	Within kperf_benchmark_cluster.Scope
 	// 1 to 32, in the order they are shown.
 	Milestones []Milestone
@@ -62,19 +65,26 @@ type TrackerOptions struct {
 
 // How many objects reached a milestone.
 type MilestoneCount struct {
-	Name    string
+	// Name of the milestone.
+	Name string
+	// Objects that reached it, deleted ones included.
 	Reached uint64
 }
 
+// What a tracker has seen until now.
 type TrackerCounts struct {
-	// Objects ever seen, and those that are there now.
-	Seen       uint64
-	Present    uint64
+	// Objects ever seen.
+	Seen uint64
+	// Objects that exist now.
+	Present uint64
+	// A count for each milestone, in their order.
 	Milestones []MilestoneCount
-	// Watch events, how often the watch was begun anew after a break, and how often all was listed again.
-	Events     uint64
+	// Watch events received.
+	Events uint64
+	// How often the watch was begun anew after a break.
 	Reconnects uint64
-	Relists    uint64
+	// How often all objects were listed again.
+	Relists uint64
 }
 
 // When an object reached a milestone. Both are 0 when it never did.
@@ -88,17 +98,23 @@ type Stamp struct {
 	Exact bool
 }
 
-// One object: its stamps in the order of the milestones, its captures (JSON; empty = none) in theirs.
+// One object that a tracker has seen.
 type Tracked struct {
+	// Empty for kinds without one.
 	Namespace string
-	Name      string
-	Uid       string
-	// When the run sent the request that created it, and had the answer, in nanoseconds from the start of the
-	// run; 0 = not created by a bulk of this run.
-	SentNs     uint64
+	// Name of the object.
+	Name string
+	// Tells the object from an earlier one of the same name.
+	Uid string
+	// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
+	// bulk of this run.
+	SentNs uint64
+	// When that request was answered, by the same clock.
 	AnsweredNs uint64
-	Stamps     []Stamp
-	Captures   []string
+	// A stamp for each milestone, in their order.
+	Stamps []Stamp
+	// The latest value for each path of `capture`, in their order, as JSON; empty = none.
+	Captures []string
 }
 
 //go:wasmimport kperf:benchmark/tracking@0.1.1 [resource-drop]tracker
@@ -147,16 +163,24 @@ func TrackerFromBorrowHandle(handleValue int32) *Tracker {
 
 // A distribution of times, in nanoseconds.
 type Latency struct {
+	// Objects that reached both milestones.
 	Count uint64
 	// Objects that lack one of the two.
 	Missing uint64
-	MinNs   uint64
-	P50Ns   uint64
-	P90Ns   uint64
-	P95Ns   uint64
-	P99Ns   uint64
-	MaxNs   uint64
-	MeanNs  float64
+	// The shortest time.
+	MinNs uint64
+	// The median.
+	P50Ns uint64
+	// The 90th percentile.
+	P90Ns uint64
+	// The 95th percentile.
+	P95Ns uint64
+	// The 99th percentile.
+	P99Ns uint64
+	// The longest time.
+	MaxNs uint64
+	// The arithmetic mean.
+	MeanNs float64
 }
 
 //go:wasmimport kperf:benchmark/tracking@0.1.1 [static]tracker.start

@@ -14,20 +14,22 @@ import ()
 
 // One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
 type Label struct {
-	Key   string
+	// For example `phase`.
+	Key string
+	// May be empty.
 	Value string
 }
 
 // Why a call failed, in either direction.
-//
-// `code` is a short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …):
-// act on the slugs you know and treat the others as fatal. `message` is one sentence for the user.
-// `hints` carry what to do next, and anything a later version wants to add. Known: `key`, the
-// configuration key that an `invalid-config` is about; the host adds where the user wrote it.
 type Failure struct {
-	Code    string
+	// A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
+	// treat the others as fatal.
+	Code string
+	// One sentence for the user.
 	Message string
-	Hints   []Label
+	// What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
+	// `invalid-config` is about; the host adds where the user wrote it.
+	Hints []Label
 }
 
 // What a plugin says about itself.

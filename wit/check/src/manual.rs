@@ -1,0 +1,79 @@
+//! Turns the descriptions of the WIT into the SDK's documentation: names as Rust spells them, and an example for each function
+//! that a benchmark calls.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Context as _, ensure};
+use wit_parser::{Resolve, TypeDefKind};
+
+const EXAMPLES: &str = include_str!("../examples.md");
+
+/// Hidden lines before an example. They declare the variables that examples use.
+const SURROUNDINGS: &str = "\
+# use kperf_sdk::benchmark::prelude::*;
+# fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, \
+phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {";
+
+/// Adds its example to the description of each function that a benchmark calls.
+pub(crate) fn add_examples(resolve: &mut Resolve) -> anyhow::Result<()> {
+    let sections = EXAMPLES.split("\n## ").skip(1);
+    let mut examples: BTreeMap<_, _> = sections.filter_map(|one| one.split_once('\n')).collect();
+    for (_, interface) in &mut resolve.interfaces {
+        let package = interface.package.map(|id| &*resolve.packages[id].name.name);
+        let name = interface.name.as_deref().unwrap_or_default();
+        if package != Some("benchmark") || name == "benchmark" {
+            continue;
+        }
+        for function in interface.functions.values_mut() {
+            let heading = format!("{name} {}", function.name);
+            let description = (function.docs.contents.as_mut())
+                .with_context(|| format!("`{heading}` has no description in the WIT"))?;
+            let example = examples
+                .remove(&*heading)
+                .with_context(|| format!("wit/check/examples.md lacks `## {heading}`"))?;
+            let code = example.replace("\n    ", "\n");
+            description.push_str(&format!(
+                "\n\n```no_run\n{SURROUNDINGS}\n{}\n# Ok(()) }}\n```",
+                code.trim()
+            ));
+        }
+    }
+    ensure!(
+        examples.is_empty(),
+        "wit/check/examples.md has examples of no function: {:?}",
+        examples.keys()
+    );
+    Ok(())
+}
+
+/// Rewrites generated Rust for readers: `in-flight` in a description becomes `in_flight`, and a type of another interface is
+/// imported instead of aliased, so that signatures link to its page.
+pub(crate) fn for_readers(resolve: &Resolve, source: &str) -> String {
+    let mut names = BTreeSet::new();
+    for (_, definition) in &resolve.types {
+        if let TypeDefKind::Record(record) = &definition.kind {
+            names.extend(record.fields.iter().map(|field| &*field.name));
+        }
+    }
+    for (_, interface) in &resolve.interfaces {
+        for function in interface.functions.values() {
+            names.insert(function.item_name());
+            names.extend(function.params.iter().map(|parameter| &*parameter.name));
+        }
+    }
+    let line = |line: &str| match line.split_once("pub type ") {
+        Some((indent, alias)) if indent.trim().is_empty() && !alias.contains('<') => {
+            let path = alias.rsplit(' ').next().unwrap_or_default();
+            format!("{indent}#[doc(hidden)] pub use {path}\n")
+        }
+        _ if line.trim_start().starts_with("///") => {
+            let spelled = |part: &str| match names.contains(part) {
+                true => part.replace('-', "_"),
+                false => part.to_owned(),
+            };
+            line.split('`').map(spelled).collect::<Vec<_>>().join("`") + "\n"
+        }
+        _ => format!("{line}\n"),
+    };
+    source.lines().map(line).collect()
+}
