@@ -289,10 +289,10 @@ impl Store {
         }
     }
 
-    /// Period over which `count` runners deliver their reports, so that together they write at most 200 per second.
-    pub fn spread(&self, count: u32) -> Duration {
+    /// How long a runner waits before it delivers its report, so that all together write at most 200 per second.
+    pub fn turn(&self, runner: u32) -> Duration {
         match self {
-            Self::Cluster(_) => spread(count),
+            Self::Cluster(_) => spread(runner),
             Self::Directory(_) => Duration::ZERO,
         }
     }

@@ -258,12 +258,7 @@ async fn deliver(
     let path = report_file(&runner.work);
     let report = std::fs::read(&path)
         .with_context(|| format!("the report was not written: {}", path.display()))?;
-    let share = plan.seed_of(runner.index) % 1000;
-    own_moment(
-        store.spread(plan.count).mul_f64(share as f64 / 1000.0),
-        stop,
-    )
-    .await;
+    own_moment(store.turn(runner.index), stop).await;
     let mail = Mail {
         state: MailState::Done,
         ..mail
