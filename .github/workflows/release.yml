@@ -1,12 +1,38 @@
-# A tag such as v0.1.0 makes the release of that version. Before it, keep what users get: tests/data/released/README.md.
+# A tag such as v0.1.0 makes the release of that version. Started by hand, this builds and tries everything, and publishes
+# nothing. See docs/releasing.md.
 name: release
 on:
   push:
     tags: ["v*"]
-permissions: {}
+  workflow_dispatch:
+permissions:
+  contents: read
+defaults:
+  run:
+    shell: bash
 
 jobs:
+  version:
+    runs-on: ubuntu-24.04
+    outputs:
+      version: ${{ steps.read.outputs.version }}
+      rust: ${{ steps.read.outputs.rust }}
+    steps:
+      - &checkout
+        uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - name: See that the sources are ready for the tag
+        id: read
+        env:
+          TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
+        run: |
+          version=$(.github/release/version "$TAG")
+          echo "version=$version" >>"$GITHUB_OUTPUT"
+          sed -n 's/^rust-version = "\(.*\)"/rust=\1/p' Cargo.toml >>"$GITHUB_OUTPUT"
+
   build:
+    needs: version
     strategy:
       matrix:
         # Each on a machine of its own kind, so that what is released has run.
@@ -16,74 +42,122 @@ jobs:
           - {target: x86_64-apple-darwin, machine: macos-15-intel, build: build}
           - {target: aarch64-apple-darwin, machine: macos-15, build: build}
     runs-on: ${{ matrix.machine }}
-    permissions:
-      contents: read
     env:
       TARGET: ${{ matrix.target }}
       BUILD: ${{ matrix.build }}
     steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
-      - name: See that the tag is the version, has a changelog, and that what users get is kept
+      - *checkout
+      - &rust
+        name: Install Rust
+        env:
+          RUST: ${{ needs.version.outputs.rust }}
         run: |
-          grep -x "version = \"${GITHUB_REF_NAME#v}\"" Cargo.toml
-          grep -E "^## ${GITHUB_REF_NAME#v}( |\$)" CHANGELOG.md
-          ls "tests/data/released/${GITHUB_REF_NAME#v}"
-      - name: Install a C compiler for static binaries
+          rustup toolchain install "$RUST" --profile minimal --no-self-update
+          rustup default "$RUST"
+      - name: Install a C compiler for static binaries, and a builder of images
         if: runner.os == 'Linux'
-        run: sudo pip install --break-system-packages cargo-zigbuild==0.24.1 ziglang==0.17.1
+        run: |
+          sudo pip install --break-system-packages cargo-zigbuild==0.24.1 ziglang==0.17.1
+          sudo apt-get update
+          sudo apt-get install --yes buildah
       - name: Build
         run: |
-          rust=$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)
-          rustup toolchain install "$rust" --profile minimal --target "$TARGET"
-          rustup default "$rust"
+          rustup target add "$TARGET"
           cargo "$BUILD" --release --locked --package kperf-host --target "$TARGET"
-      - name: Try and pack
+      - name: Try and pack the binary
+        run: .github/release/archive "target/$TARGET/release/kperf-host" "$TARGET" out/dist
+      - name: Build and try the images
+        if: runner.os == 'Linux'
         run: |
-          name=kperf-host-${GITHUB_REF_NAME#v}-$TARGET
-          mkdir "$name"
-          cp "target/$TARGET/release/kperf-host" LICENSE README.md "$name"
-          "$name/kperf-host" run --plugin quorum_list.wasm --sim --total 1000
-          tar -czf "$name.tar.gz" "$name"
+          for stage in kperf-host worker; do
+            sudo .github/release/image "$stage" out/dist/*.tar.gz "out/$stage-$TARGET.oci"
+          done
       - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}
-          path: "*.tar.gz"
+          path: out
+
+  packages:
+    needs: version
+    runs-on: ubuntu-24.04
+    steps:
+      - *checkout
+      - *rust
+      - name: Pack the crates, and build each from its package
+        run: |
+          cargo build --release --locked --package kperf-plugins
+          rustup target remove wasm32-wasip2
+          cargo package --workspace --locked --allow-dirty
 
   release:
-    needs: build
+    needs: [version, build, packages]
+    if: github.event_name == 'push'
     runs-on: ubuntu-24.04
     permissions:
       contents: write
       packages: write
+      # For provenance.
+      id-token: write
+      attestations: write
     env:
-      GH_TOKEN: ${{ github.token }}
+      VERSION: ${{ needs.version.outputs.version }}
     steps:
-      - uses: actions/checkout@v6
-        with:
-          persist-credentials: false
+      - *checkout
       - uses: actions/download-artifact@v8
         with:
-          path: dist
+          path: out
           merge-multiple: true
-      - name: Complete the files
-        run: .github/release/complete "${GITHUB_REF_NAME#v}" "$GITHUB_REPOSITORY" dist >notes.md
-      - name: Push the image
+      - name: Add sums, install script, formula and krew manifest, and try the script
         run: |
-          version=${GITHUB_REF_NAME#v}
+          .github/release/complete "$GITHUB_REPOSITORY" out/dist >notes.md
+          KPERF_INSTALL_FROM=file://$PWD/out/dist KPERF_INSTALL_DIR=$RUNNER_TEMP/bin sh out/dist/install.sh
+      - name: Push the images
+        id: images
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
           # Names of images have no capitals.
-          image=ghcr.io/${GITHUB_REPOSITORY,,}:$version
-          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
-          push() {
-            tar -xzf "dist/kperf-host-$version-$2-unknown-linux-musl.tar.gz"
-            docker build --platform "linux/$1" --file .github/release/Containerfile --tag "$image-$1" \
-              "kperf-host-$version-$2-unknown-linux-musl"
-            docker push "$image-$1"
-          }
-          push amd64 x86_64
-          push arm64 aarch64
-          docker run --rm "$image-amd64" run --plugin quorum_list.wasm --sim --total 1000
-          docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
+          image=ghcr.io/${GITHUB_REPOSITORY,,}
+          # Both buildah and the action for provenance read Docker's file of accounts.
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          host=$(.github/release/push "docker://$image:$VERSION" out/kperf-host-*.oci)
+          worker=$(.github/release/push "docker://$image-worker:$VERSION" out/worker-*.oci)
+          printf '%s\n' "name=$image" "host=$host" "worker=$worker" >>"$GITHUB_OUTPUT"
+          printf '\n### Images\n\n    %s\n    %s\n' "$image:$VERSION@$host" "$image-worker:$VERSION@$worker" >>notes.md
+      - name: Sign the provenance of the files
+        uses: actions/attest@v4
+        with:
+          subject-path: out/dist/*
+      - name: Sign the provenance of the image
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.images.outputs.name }}
+          subject-digest: ${{ steps.images.outputs.host }}
+          push-to-registry: true
+          create-storage-record: false
+      - name: Sign the provenance of the workers' image
+        uses: actions/attest@v4
+        with:
+          subject-name: ${{ steps.images.outputs.name }}-worker
+          subject-digest: ${{ steps.images.outputs.worker }}
+          push-to-registry: true
+          create-storage-record: false
       - name: Release
-        run: gh release create "$GITHUB_REF_NAME" --verify-tag --title "$GITHUB_REF_NAME" --notes-file notes.md dist/*
+        env:
+          GH_TOKEN: ${{ github.token }}
+          IS_PRERELEASE: ${{ contains(needs.version.outputs.version, '-') }}
+        run: gh release create "v$VERSION" --verify-tag --title "v$VERSION" --prerelease="$IS_PRERELEASE" --notes-file notes.md out/dist/*
+
+  # Last, because crates.io takes nothing back.
+  crates:
+    needs: [version, release]
+    runs-on: ubuntu-24.04
+    steps:
+      - *checkout
+      - *rust
+      - name: Publish the crates
+        env:
+          CARGO_REGISTRY_TOKEN: ${{ secrets.CARGO_REGISTRY_TOKEN }}
+        run: |
+          : "${CARGO_REGISTRY_TOKEN:?add this secret to the repository, and run this job again}"
+          .github/release/publish
