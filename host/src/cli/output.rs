@@ -18,7 +18,7 @@ use crate::{
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Results")]
 pub struct OutputArgs {
-    /// Hand the results to an exporter: a bundled one (json, html, junit, kperf-json, perf-data, pushgateway) or a path to a
+    /// Hand the results to an exporter: a bundled one (json, html, csv, junit, kperf-json, perf-data, pushgateway) or a path to a
     /// component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the default).
     /// Repeatable.
     #[arg(short, long = "output", value_name = "NAME[=DEST]")]
