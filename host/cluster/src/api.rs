@@ -7,6 +7,7 @@ mod clock;
 mod deletion;
 mod discovery;
 mod failure;
+pub mod json;
 mod manifest;
 mod pages;
 pub mod parcel;
@@ -15,7 +16,6 @@ mod request;
 pub(crate) mod restricted;
 pub(crate) mod retry;
 pub(crate) mod transport;
-mod version;
 
 use std::{sync::Arc, time::Duration};
 
@@ -25,11 +25,13 @@ use serde_json::Value;
 
 pub use deletion::{DeleteOptions, Propagation};
 pub use discovery::Resource;
+pub(crate) use discovery::root;
 pub use failure::{ApiFailure, Code};
 pub use manifest::Manifest;
 pub use pages::ListBounds;
 pub(crate) use pages::Pages;
-pub(crate) use place::is_namespace;
+pub use place::is_namespace;
+pub(crate) use place::{is_label_value, is_word};
 pub use request::{FIELD_MANAGER, PatchType, Prepared, Scope};
 pub use retry::{RetryLimits, may_pass};
 
@@ -62,14 +64,13 @@ impl Cluster {
     /// Longest wait for an answer; 60 s unless set.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
-        self.transport.set_deadline(deadline);
+        self.transport.deadline = deadline;
         self
     }
 
     /// kube's own client on the same connections, for watches.
-    #[must_use]
     pub fn client(&self) -> &kube::Client {
-        self.transport.client()
+        &self.transport.client
     }
 
     /// The resource of a kind: `kind("apps/v1", "Deployment")`. Known kinds are kept, others are asked for each time.
@@ -86,23 +87,8 @@ impl Cluster {
 
     /// Sends once, without retries, and returns the body of the answer.
     pub async fn send(&self, prepared: &Prepared) -> Result<Bytes, ApiFailure> {
-        self.send_bounded(prepared, MAX_BODY_BYTES).await
-    }
-
-    async fn send_bounded(
-        &self,
-        prepared: &Prepared,
-        max_body_bytes: usize,
-    ) -> Result<Bytes, ApiFailure> {
-        let uri = prepared.uri();
-        self.transport
-            .send(&prepared.outgoing(&uri, max_body_bytes))
-            .await
-    }
-
-    async fn send_json(&self, prepared: &Prepared) -> Result<Value, ApiFailure> {
-        let body = self.send(prepared).await?;
-        transport::parse(prepared.series(), &body)
+        let (_, body) = self.transport.send(prepared, MAX_BODY_BYTES).await?;
+        Ok(body)
     }
 
     /// `namespace` is empty for kinds without one, here and below.
@@ -112,8 +98,8 @@ impl Cluster {
         namespace: &str,
         name: &str,
     ) -> Result<Value, ApiFailure> {
-        self.send_json(&Prepared::get(resource, namespace, name)?)
-            .await
+        let request = Prepared::get(resource, namespace, name)?;
+        self.transport.json(&request).await
     }
 
     pub async fn create(
@@ -122,8 +108,8 @@ impl Cluster {
         namespace: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        self.send_json(&Prepared::create(resource, namespace, object.to_string())?)
-            .await
+        let request = Prepared::create(resource, namespace, object.to_string())?;
+        self.transport.json(&request).await
     }
 
     /// Server-side apply, by force, as [`FIELD_MANAGER`].
@@ -134,13 +120,8 @@ impl Cluster {
         name: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        self.send_json(&Prepared::apply(
-            resource,
-            namespace,
-            name,
-            object.to_string(),
-        )?)
-        .await
+        let request = Prepared::apply(resource, namespace, name, object.to_string())?;
+        self.transport.json(&request).await
     }
 
     /// `subresource` is empty for the object itself.
@@ -152,14 +133,8 @@ impl Cluster {
         subresource: &str,
         object: &Value,
     ) -> Result<Value, ApiFailure> {
-        self.send_json(&Prepared::update(
-            resource,
-            namespace,
-            name,
-            subresource,
-            object.to_string(),
-        )?)
-        .await
+        let request = Prepared::update(resource, namespace, name, subresource, object.to_string())?;
+        self.transport.json(&request).await
     }
 
     /// `subresource` is empty for the object itself.
@@ -172,15 +147,8 @@ impl Cluster {
         patch_type: PatchType,
         patch: impl Into<Bytes>,
     ) -> Result<Value, ApiFailure> {
-        self.send_json(&Prepared::patch(
-            resource,
-            namespace,
-            name,
-            subresource,
-            patch_type,
-            patch,
-        )?)
-        .await
+        let request = Prepared::patch(resource, namespace, name, subresource, patch_type, patch)?;
+        self.transport.json(&request).await
     }
 
     pub async fn delete(
@@ -205,6 +173,13 @@ impl Cluster {
         self.send(&Prepared::delete_collection(resource, scope, options)?)
             .await
             .map(drop)
+    }
+    /// Major and minor version of Kubernetes, such as `(1, 29)`; `None` if the server does not tell them.
+    pub async fn version(&self) -> Result<Option<(u32, u32)>, ApiFailure> {
+        let version = self.transport.json(&Prepared::path("/version")).await?;
+        // Some clouds write `29+`.
+        let number = |key: &str| version[key].as_str()?.trim_end_matches('+').parse().ok();
+        Ok(number("major").zip(number("minor")))
     }
 }
 

@@ -29,5 +29,6 @@ pub use target::as_kubeconfig::as_kubeconfig;
 pub use target::environment::Environment;
 pub use target::error::TargetError;
 pub use target::resolve::{ResolvedTarget, kube_config, resolve};
+pub use target::server::ServerFlags;
 pub use target::source::{TargetSource, detect, detect_in};
 pub use track::stamps::{Stamp, Stamps};

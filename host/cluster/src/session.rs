@@ -16,13 +16,14 @@ mod pod_security;
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
 use kperf_load::Stop;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
+use serde_json::Value;
 use tokio::sync::{OnceCell, Semaphore};
 
 use crate::{
     access::{
         gate::{Access, Gate},
-        grant::{Grant, Request},
+        grant::{Grant, Request, Verb},
         run::RunId,
     },
     api::{
@@ -62,7 +63,6 @@ impl Session {
     /// For the host's own work, or for a bundled benchmark that has created nothing yet. `epoch` is the start of the
     /// run, from which stamps count. After `stop` requests that are not sent yet fail with `interrupted`; an abort
     /// gives up those in flight, too.
-    #[must_use]
     pub fn new(
         cluster: Cluster,
         run: RunId,
@@ -90,16 +90,11 @@ impl Session {
 
     /// For what the host itself sets up and what outlives a run, such as node pools: without grants, run's label,
     /// records and stamps.
-    #[must_use]
     pub fn upkeep(cluster: Cluster, stop: Stop) -> Self {
         Self {
             is_upkeep: true,
             ..Self::new(cluster, RunId::none(), Vec::new(), Instant::now(), stop)
         }
-    }
-
-    pub(crate) fn is_upkeep(&self) -> bool {
-        self.is_upkeep
     }
 
     #[must_use]
@@ -115,49 +110,31 @@ impl Session {
     }
 
     /// Decides about every call of the run, and about every request of its loads.
-    #[must_use]
     pub fn gate(&self) -> &Arc<Gate> {
         &self.gate
     }
 
     /// The API without grants, for the host's own work.
-    #[must_use]
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
 
-    #[must_use]
     pub fn run(&self) -> &RunId {
         &self.run
     }
 
-    #[must_use]
     pub fn stop(&self) -> &Stop {
         &self.stop
     }
 
-    pub(crate) fn action_memory(&self) -> &Arc<Semaphore> {
-        &self.action_memory
-    }
-
     /// When each object was asked for.
-    #[must_use]
     pub fn stamps(&self) -> &Stamps {
         &self.stamps
     }
 
     /// What the run has created so far.
-    #[must_use]
     pub fn objects(&self) -> RunObjects {
         self.objects.lock().clone()
-    }
-
-    pub(crate) fn objects_mut(&self) -> MutexGuard<'_, RunObjects> {
-        self.objects.lock()
-    }
-
-    pub(crate) fn limits(&self) -> &RetryLimits {
-        &self.limits
     }
 
     /// Nanoseconds since the start of the run.
@@ -185,7 +162,26 @@ impl Session {
         })
     }
 
-    /// True if the run itself may do everything that a grant allows. Only then may it hand the grant on.
+    /// [`Self::decide`] for a resource of the server. Subresource, namespace and name are empty if there are none.
+    pub fn allow(
+        &self,
+        verb: Verb,
+        resource: &Resource,
+        subresource: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Result<(), ApiFailure> {
+        self.decide(&Request {
+            verb,
+            group: &resource.group,
+            resource: &resource.plural,
+            subresource,
+            namespace: Some(namespace),
+            name: Some(name),
+        })
+    }
+
+    /// Fails unless the run itself may do everything that a grant allows. Only then may it hand the grant on.
     pub fn covers(&self, grant: &Grant) -> Result<(), ApiFailure> {
         grant
             .requests()
@@ -200,6 +196,17 @@ impl Session {
         if resource.is("", "namespaces") {
             objects.ask_for_namespace(name);
         }
+    }
+
+    /// The object as it is now, whether or not the run may read it.
+    pub(crate) async fn stored(
+        &self,
+        resource: &Resource,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Value, ApiFailure> {
+        self.retried(|| self.cluster.get(resource, namespace, name))
+            .await
     }
 
     /// Sends a call that may be repeated, with retries.

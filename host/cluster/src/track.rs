@@ -51,4 +51,4 @@ pub use object::{ObjectRecord, Stamp};
 pub use options::TrackOptions;
 pub use path::{Path, PathError};
 pub use spec::{Check, Milestone, Op, TrackSpec};
-pub use tracker::{Access, Missing, Tracker, Waited};
+pub use tracker::{Tracker, Waited};

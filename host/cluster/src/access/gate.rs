@@ -29,7 +29,6 @@ pub struct Access {
 
 impl Access {
     /// For a run whose profile the user wrote: strangers' generators need these grants, bundled ones none.
-    #[must_use]
     pub fn by_user(grants: Vec<Grant>) -> Self {
         Self {
             policy: Policy {
@@ -42,7 +41,6 @@ impl Access {
     }
 
     /// For a benchmark and the loads that it starts.
-    #[must_use]
     pub fn of_benchmark(grants: Vec<Grant>, run: &RunId, is_bundled: bool) -> Self {
         let own = Own {
             stranger_run: (!is_bundled).then(|| run.as_str().to_owned()),
@@ -96,7 +94,6 @@ pub struct Refused {
 }
 
 impl Gate {
-    #[must_use]
     pub fn new(access: Access) -> Self {
         Self {
             policy: RwLock::new(access.policy),
@@ -105,13 +102,11 @@ impl Gate {
         }
     }
 
-    #[must_use]
     pub fn trusts_bundled(&self) -> bool {
         self.trusts_bundled
     }
 
     /// What is allowed at this moment, for a process that does a part of the run.
-    #[must_use]
     pub fn access(&self) -> Access {
         Access {
             policy: self.policy.read().clone(),
@@ -121,7 +116,6 @@ impl Gate {
     }
 
     /// Empty unless the server is harmless: elsewhere such requests are refused.
-    #[must_use]
     pub fn noted(&self) -> MissingGrants {
         self.noted
             .as_ref()

@@ -58,7 +58,6 @@ impl Verb {
         Self::DeleteCollection,
     ];
 
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Get => "get",
@@ -113,7 +112,6 @@ pub(super) const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// Joins grants that differ only in their verbs. A resource with more than `most_namespaces` of them gets one grant for
 /// every namespace, which allows more.
-#[must_use]
 pub fn joined<'a>(
     grants: impl IntoIterator<Item = &'a Grant>,
     most_namespaces: usize,
@@ -184,7 +182,6 @@ impl Grant {
     }
 
     /// `None` = everywhere.
-    #[must_use]
     pub fn namespace(&self) -> Option<&str> {
         self.namespace.as_deref()
     }
@@ -225,14 +222,12 @@ impl Grant {
     }
 
     /// The resource, if the grant is for all its subresources at once.
-    #[must_use]
     pub fn every_subresource_of(&self) -> Option<&str> {
         (self.subresource == "*").then_some(&self.resource)
     }
 
     /// The grant as a rule of a Role or ClusterRole. `None` for what RBAC cannot say: there `*` as a resource also
     /// covers every subresource (`exec`, `proxy`, `token`), which was not granted, and `pods/*` covers nothing at all.
-    #[must_use]
     pub fn rule(&self) -> Option<serde_json::Value> {
         if self.resource == "*" || self.subresource == "*" {
             return None;

@@ -11,7 +11,7 @@ use std::{collections::BTreeSet, fmt};
 use serde::{Deserialize, Serialize};
 
 use super::grant::{Grant, RBAC, Request, Verb, is_namespaces, is_secrets, place};
-use crate::api::{ApiFailure, Code, is_namespace};
+use crate::api::{ApiFailure, Code, is_namespace, is_word};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
@@ -168,12 +168,6 @@ pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
 
 /// The server compares names byte by byte, so no other spelling means the same resource or namespace.
 fn is_well_formed(request: &Request<'_>) -> bool {
-    let is_word = |text: &str| {
-        !text.is_empty()
-            && text
-                .bytes()
-                .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-    };
     is_word(request.resource)
         && (request.subresource.is_empty() || is_word(request.subresource))
         && (request.group.is_empty() || request.group.split('.').all(is_word))

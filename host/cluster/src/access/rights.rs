@@ -19,7 +19,6 @@ pub struct Right {
 
 impl Right {
     /// Takes its fields by position, so that a list of rights reads as a table.
-    #[must_use]
     pub const fn new(
         verbs: &'static [&'static str],
         group: &'static str,

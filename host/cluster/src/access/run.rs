@@ -4,7 +4,7 @@ use std::{fmt, str::FromStr};
 
 use serde_json::{Map, Value};
 
-use crate::api::{ApiFailure, Code};
+use crate::api::{ApiFailure, Code, is_label_value};
 
 /// Label of everything a run creates; its value is the run's id.
 pub const RUN_LABEL: &str = "kperf-host.io/run";
@@ -27,14 +27,7 @@ impl FromStr for RunId {
     type Err = RunIdError;
 
     fn from_str(text: &str) -> Result<Self, RunIdError> {
-        let end = |b: Option<u8>| b.is_some_and(|b| b.is_ascii_alphanumeric());
-        let is_valid = text.len() <= 63
-            && end(text.bytes().next())
-            && end(text.bytes().last())
-            && text
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'));
-        if is_valid {
+        if is_label_value(text) {
             Ok(Self(text.to_owned()))
         } else {
             Err(RunIdError(text.chars().take(80).collect()))
@@ -54,13 +47,11 @@ impl RunId {
         Self("none".to_owned())
     }
 
-    #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
     /// Selects what the run created.
-    #[must_use]
     pub fn selector(&self) -> String {
         format!("{RUN_LABEL}={}", self.0)
     }
@@ -72,16 +63,14 @@ impl RunId {
 
     /// Adds the run's label to an object; its other labels stay.
     pub(crate) fn label(&self, object: &mut Value) {
-        if let Some(metadata) = child(object, "metadata")
-            && let Some(labels) = child_of(metadata, "labels")
-        {
+        if let Some(labels) = labels_mut(object) {
             labels.insert(RUN_LABEL.to_owned(), self.0.clone().into());
         }
     }
 }
 
-fn child<'a>(value: &'a mut Value, key: &str) -> Option<&'a mut Map<String, Value>> {
-    child_of(value.as_object_mut()?, key)
+fn labels_mut(object: &mut Value) -> Option<&mut Map<String, Value>> {
+    child_of(child_of(object.as_object_mut()?, "metadata")?, "labels")
 }
 
 /// The map under a key, made if there is none.
@@ -146,9 +135,7 @@ pub(crate) fn carry_host_labels(stored: &Value, object: &mut Value) {
     if kept.is_empty() && host_labels(object).is_empty() {
         return;
     }
-    if let Some(metadata) = child(object, "metadata")
-        && let Some(labels) = child_of(metadata, "labels")
-    {
+    if let Some(labels) = labels_mut(object) {
         labels.retain(|key, _| !is_host_label(key));
         labels.extend(kept);
     }

@@ -5,10 +5,7 @@ use std::time::{Duration, SystemTime};
 use http::header::DATE;
 use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 
-use super::{
-    ApiFailure, Cluster,
-    transport::{JSON, Outgoing},
-};
+use super::{ApiFailure, Cluster, Prepared, transport::MAX_BODY_BYTES};
 
 impl Cluster {
     /// How far the clock of this machine is ahead of the server's, in milliseconds; negative when it is behind, `None`
@@ -16,8 +13,8 @@ impl Cluster {
     /// time of the request. Behind a load balancer it is about one of several servers.
     pub async fn clock_ahead_ms(&self) -> Result<Option<i64>, ApiFailure> {
         let before = SystemTime::now();
-        let request = Outgoing::get("/version", JSON);
-        let (headers, _) = self.transport.exchange(&request).await?;
+        let request = Prepared::path("/version");
+        let (headers, _) = self.transport.send(&request, MAX_BODY_BYTES).await?;
         let after = SystemTime::now();
         let date = headers.get(DATE).and_then(|date| date.to_str().ok());
         Ok(date.and_then(|date| ahead_ms(before, after, date)))

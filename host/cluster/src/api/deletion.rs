@@ -17,7 +17,7 @@ pub struct DeleteOptions {
 
 impl DeleteOptions {
     /// Reads `gracePeriodSeconds` and `propagationPolicy` from the API's `DeleteOptions`; an empty text has the
-    /// defaults. Other keys are refused, as they would not be followed.
+    /// defaults. Other keys are refused, because they would have no effect.
     pub fn parse(text: &str) -> Result<Self, ApiFailure> {
         #[derive(Default, Deserialize)]
         #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -55,12 +55,12 @@ impl DeleteOptions {
     }
 }
 
-/// When an object goes whose dependents are deleted with it. There is no `Orphan`: nothing would delete the dependents.
+/// The order in which an object and its dependents are deleted. `Orphan` is left out: the dependents would stay for ever.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Propagation {
-    /// At once, its dependents later.
+    /// The object goes at once, its dependents later.
     #[default]
     Background,
-    /// After its dependents.
+    /// The object stays until its dependents are gone.
     Foreground,
 }

@@ -7,7 +7,9 @@ use serde_json::Value;
 
 use super::{
     failure::{ApiFailure, Code},
-    transport::{JSON, Transport},
+    json::{items_of, text_of},
+    request::Prepared,
+    transport::Transport,
 };
 
 /// Asks for all groups in one answer. Older servers ignore this, and answer with a list of groups.
@@ -36,12 +38,10 @@ pub struct Resource {
 
 impl Resource {
     /// `v1` or `apps/v1`.
-    #[must_use]
     pub fn api_version(&self) -> String {
         group_version(&self.group, &self.version)
     }
 
-    #[must_use]
     pub fn api_resource(&self) -> kube::core::ApiResource {
         kube::core::ApiResource {
             group: self.group.clone(),
@@ -52,13 +52,11 @@ impl Resource {
         }
     }
 
-    #[must_use]
     pub fn can(&self, verb: &str) -> bool {
         self.verbs.iter().any(|known| known == verb)
     }
 
     /// Ignores the version.
-    #[must_use]
     pub fn is(&self, group: &str, plural: &str) -> bool {
         self.group == group && self.plural == plural
     }
@@ -88,7 +86,7 @@ fn group_version(group: &str, version: &str) -> String {
     }
 }
 
-fn root(group: &str, version: &str) -> String {
+pub(crate) fn root(group: &str, version: &str) -> String {
     if group.is_empty() {
         format!("/api/{version}")
     } else {
@@ -227,7 +225,9 @@ async fn one_version(
     group: &str,
     version: &str,
 ) -> Result<Vec<Resource>, ApiFailure> {
-    let list = transport.get_json(&root(group, version), JSON).await?;
+    let list = transport
+        .json(&Prepared::path(&root(group, version)))
+        .await?;
     Ok(of_resource_list(&list, group, version))
 }
 
@@ -235,7 +235,8 @@ async fn one_version(
 pub(crate) async fn everything(transport: &Transport) -> Result<Vec<Resource>, ApiFailure> {
     let mut all = Vec::new();
     for path in ["/api", "/apis"] {
-        let answer = transport.get_json(path, AGGREGATED).await?;
+        let request = Prepared::path(path).accepting(AGGREGATED);
+        let answer = transport.json(&request).await?;
         if answer["kind"] == "APIGroupDiscoveryList" {
             of_aggregated(&answer, &mut all);
         } else {
@@ -287,16 +288,7 @@ async fn walk(
 }
 
 fn texts(value: &Value) -> Vec<String> {
-    value
-        .as_array()
-        .into_iter()
-        .flatten()
-        .filter_map(|text| text.as_str().map(str::to_owned))
-        .collect()
-}
-
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
+    items_of(value).map(text_of).collect()
 }
 
 fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
@@ -314,7 +306,7 @@ fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
         match name.split_once('/') {
             Some((parent, sub)) => subresources.push((entry, parent, sub)),
             None => resources.push(Resource {
-                kind: text(&entry["kind"]),
+                kind: text_of(&entry["kind"]),
                 verbs: texts(&entry["verbs"]),
                 ..resource(entry, name)
             }),
@@ -335,18 +327,18 @@ fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
 
 fn of_aggregated(list: &Value, all: &mut Vec<Resource>) {
     for group in list["items"].as_array().into_iter().flatten() {
-        let group_name = text(&group["metadata"]["name"]);
+        let group_name = text_of(&group["metadata"]["name"]);
         for version in group["versions"].as_array().into_iter().flatten() {
             for entry in version["resources"].as_array().into_iter().flatten() {
-                let subresources = entry["subresources"].as_array().into_iter().flatten();
+                let subresources = items_of(&entry["subresources"]).map(|sub| &sub["subresource"]);
                 all.push(Resource {
                     group: group_name.clone(),
-                    version: text(&version["version"]),
-                    plural: text(&entry["resource"]),
-                    kind: text(&entry["responseKind"]["kind"]),
+                    version: text_of(&version["version"]),
+                    plural: text_of(&entry["resource"]),
+                    kind: text_of(&entry["responseKind"]["kind"]),
                     namespaced: entry["scope"] == "Namespaced",
                     verbs: texts(&entry["verbs"]),
-                    subresources: subresources.map(|sub| text(&sub["subresource"])).collect(),
+                    subresources: subresources.map(text_of).collect(),
                 });
             }
         }

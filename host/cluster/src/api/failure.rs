@@ -47,7 +47,6 @@ pub enum Code {
 }
 
 impl Code {
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Denied => "denied",

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde_json::Value;
 
-use super::failure::ApiFailure;
+use super::{failure::ApiFailure, json::full_name};
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Manifest {
@@ -70,11 +70,8 @@ impl Manifest {
 /// `Pod default/x`.
 impl fmt::Display for Manifest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ", self.kind)?;
-        if !self.namespace.is_empty() {
-            write!(f, "{}/", self.namespace)?;
-        }
-        f.write_str(&self.name)
+        let name = full_name(&self.namespace, &self.name);
+        write!(f, "{} {name}", self.kind)
     }
 }
 

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use serde_json::Value;
 
-use super::{ApiFailure, Cluster, Code, Prepared, Resource, Scope, transport};
+use super::{ApiFailure, Cluster, Code, Prepared, Resource, Scope, json::text_of, transport};
 
 /// Objects in one page.
 const PAGE: u32 = 500;
@@ -107,9 +107,9 @@ impl Cluster {
         let mut pages = Pages::of_objects(resource, scope)?;
         let (mut objects, mut bytes_left) = (Vec::new(), bounds.bytes);
         while let Some(request) = pages.request() {
-            let answer = match self.send_bounded(request, bytes_left).await {
+            let answer = match self.transport.send(request, bytes_left).await {
                 Err(failure) if failure.code == Code::TooLarge => return Err(too_large()),
-                answer => answer,
+                answer => answer.map(|(_, body)| body),
             };
             bytes_left = bytes_left.saturating_sub(answer.as_ref().map_or(0, Bytes::len));
             let Some(page) = pages.read(answer)? else {
@@ -161,11 +161,10 @@ impl Cluster {
         most: u32,
     ) -> Result<Vec<(String, String)>, ApiFailure> {
         let request = Prepared::list(resource, scope, most)?.metadata_only();
-        let mut list = self.send_json(&request).await?;
-        let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
+        let mut list = self.transport.json(&request).await?;
         let names = items(&mut list).into_iter().map(|item| {
             let metadata = &item["metadata"];
-            (text(&metadata["namespace"]), text(&metadata["name"]))
+            (text_of(&metadata["namespace"]), text_of(&metadata["name"]))
         });
         Ok(names.collect())
     }

@@ -30,12 +30,10 @@ pub enum ParcelError {
 }
 
 impl Parcel {
-    #[must_use]
     pub fn pack(bytes: &[u8]) -> Self {
         Self::pack_in(bytes, PART_BYTES)
     }
 
-    #[must_use]
     pub fn pack_in(bytes: &[u8], part_bytes: usize) -> Self {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         // Writing into memory cannot fail.
@@ -74,7 +72,6 @@ pub fn unpack(packed: &[u8], length: u64, expected: &str) -> Result<Vec<u8>, Par
 }
 
 /// Lower-case hexadecimal.
-#[must_use]
 pub fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes)
         .iter()

@@ -19,14 +19,14 @@ pub(super) struct Place {
 }
 
 impl Place {
+    pub(super) fn nameless(path: String) -> Self {
+        let series = path.clone();
+        Self { path, series }
+    }
     pub(super) fn collection(resource: &Resource, namespace: &str) -> Result<Self, ApiFailure> {
         let root = resource.root();
         if namespace.is_empty() {
-            let path = format!("{root}/{}", resource.plural);
-            return Ok(Self {
-                series: path.clone(),
-                path,
-            });
+            return Ok(Self::nameless(format!("{root}/{}", resource.plural)));
         }
         if !resource.namespaced {
             return Err(ApiFailure::invalid(format!(
@@ -64,10 +64,7 @@ impl Place {
         place.path.extend(utf8_percent_encode(name, PATH_SEGMENT));
         place.series.push_str("/:name");
         if !subresource.is_empty() {
-            if !subresource
-                .bytes()
-                .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
-            {
+            if !is_word(subresource) {
                 return Err(ApiFailure::invalid(format!(
                     "{subresource:?} is no subresource; there are status, scale and the like"
                 )));
@@ -89,13 +86,23 @@ pub(super) fn needs_namespace(resource: &Resource) -> ApiFailure {
 }
 
 /// True for an RFC 1123 label.
-#[must_use]
-pub(crate) fn is_namespace(text: &str) -> bool {
-    let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit();
+pub fn is_namespace(text: &str) -> bool {
+    is_word(text) && is_label_value(text)
+}
+
+/// True for lower-case letters, digits and `-`, as in names of resources. False for an empty text.
+pub(crate) fn is_word(text: &str) -> bool {
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
+    !text.is_empty() && text.chars().all(is_allowed)
+}
+
+/// True for a valid value of a label that is not empty.
+pub(crate) fn is_label_value(text: &str) -> bool {
+    let is_end = |c: char| c.is_ascii_alphanumeric();
     text.len() <= 63
-        && text.bytes().all(|b| inner(b) || b == b'-')
-        && text.bytes().next().is_some_and(inner)
-        && text.bytes().last().is_some_and(inner)
+        && text.starts_with(is_end)
+        && text.ends_with(is_end)
+        && text.chars().all(|c| is_end(c) || "-_.".contains(c))
 }
 
 /// True if the server takes the text as a segment of a path.

@@ -3,7 +3,8 @@
 use std::str::FromStr;
 
 use bytes::Bytes;
-use http::Method;
+use http::{Method, Request, header};
+use kube::client::Body;
 use serde_json::{Value, json};
 
 use super::{
@@ -11,7 +12,7 @@ use super::{
     discovery::Resource,
     failure::ApiFailure,
     place::{Place, needs_namespace},
-    transport::{JSON, MAX_BODY_BYTES, Outgoing},
+    transport::JSON,
 };
 
 /// Under this name the server remembers which fields the host has set.
@@ -65,7 +66,29 @@ pub struct Scope {
     pub field_selector: String,
 }
 
-/// Can be sent any number of times.
+impl Scope {
+    /// An empty namespace stands for every namespace.
+    pub fn namespace(namespace: impl Into<String>) -> Self {
+        Self {
+            namespace: namespace.into(),
+            ..Self::default()
+        }
+    }
+
+    #[must_use]
+    pub fn labels(mut self, selector: impl Into<String>) -> Self {
+        self.label_selector = selector.into();
+        self
+    }
+
+    #[must_use]
+    pub fn fields(mut self, selector: impl Into<String>) -> Self {
+        self.field_selector = selector.into();
+        self
+    }
+}
+
+/// A request that can be sent any number of times.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prepared {
     method: Method,
@@ -118,7 +141,6 @@ impl Prepared {
     }
 
     /// Name in reports: `POST /api/v1/namespaces/:namespace/pods`.
-    #[must_use]
     pub fn series(&self) -> &str {
         &self.series
     }
@@ -136,15 +158,29 @@ impl Prepared {
         }
     }
 
-    pub(crate) fn outgoing<'a>(&self, uri: &'a str, max_body_bytes: usize) -> Outgoing<'a> {
-        Outgoing {
-            method: self.method.clone(),
-            path: uri,
-            accept: self.accept,
-            content_type: self.content_type,
-            body: self.body.clone(),
-            max_body_bytes: max_body_bytes.min(MAX_BODY_BYTES),
+    pub(super) fn method_and_path(&self) -> String {
+        format!("{} {}", self.method, self.path)
+    }
+
+    pub(super) fn to_http(&self) -> Result<Request<Body>, http::Error> {
+        let mut request = Request::builder()
+            .method(self.method.clone())
+            .uri(self.uri())
+            .header(header::ACCEPT, self.accept);
+        if !self.content_type.is_empty() {
+            request = request.header(header::CONTENT_TYPE, self.content_type);
         }
+        request.body(Body::from(self.body.to_vec()))
+    }
+
+    /// Gets a path that names no object, such as `/version`.
+    pub(super) fn path(path: &str) -> Self {
+        Self::new(Method::GET, Place::nameless(path.to_owned()))
+    }
+
+    pub(super) fn accepting(mut self, accept: &'static str) -> Self {
+        self.accept = accept;
+        self
     }
 
     /// The same request as a dry run: the answer is what would be stored.
@@ -171,10 +207,8 @@ impl Prepared {
     }
 
     pub fn get(resource: &Resource, namespace: &str, name: &str) -> Result<Self, ApiFailure> {
-        Ok(Self::new(
-            Method::GET,
-            Place::object(resource, namespace, name, "")?,
-        ))
+        let place = Place::object(resource, namespace, name, "")?;
+        Ok(Self::new(Method::GET, place))
     }
 
     /// The first page of a list.
@@ -192,9 +226,8 @@ impl Prepared {
         self.clone().with_query("continue", token)
     }
 
-    pub(crate) fn metadata_only(mut self) -> Self {
-        self.accept = METADATA_LIST;
-        self
+    pub(crate) fn metadata_only(self) -> Self {
+        self.accepting(METADATA_LIST)
     }
 
     pub fn create(
@@ -255,12 +288,8 @@ impl Prepared {
         body: impl Into<Bytes>,
     ) -> Result<Self, ApiFailure> {
         let place = Place::object(resource, namespace, name, subresource)?;
-        Ok(Self::change(
-            Method::PATCH,
-            place,
-            patch_type.media_type(),
-            body,
-        ))
+        let media_type = patch_type.media_type();
+        Ok(Self::change(Method::PATCH, place, media_type, body))
     }
 
     pub fn delete(

@@ -93,7 +93,6 @@ impl RetryLimits {
 }
 
 /// True if a call that may be repeated is worth another try.
-#[must_use]
 pub fn may_pass(failure: &ApiFailure) -> bool {
     RetryLimits::patient()
         .wait(failure, Repeatable::Yes, 1, 0.0)

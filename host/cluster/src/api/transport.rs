@@ -3,15 +3,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::{HeaderMap, Method, Request, header};
+use http::HeaderMap;
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
 use kperf_load::plan::Target;
-use kube::client::Body;
 use serde_json::Value;
 
 use super::{
     client::{Connections, connect},
     failure::{ApiFailure, Code},
+    request::Prepared,
 };
 
 pub(crate) const JSON: &str = "application/json";
@@ -20,37 +20,11 @@ pub(crate) const MAX_BODY_BYTES: usize = 64 << 20;
 /// Longest wait for an answer: as long as kube-apiserver lets a request take.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-#[derive(Clone, Debug)]
-pub(crate) struct Outgoing<'a> {
-    pub(crate) method: Method,
-    /// Path and query.
-    pub(crate) path: &'a str,
-    pub(crate) accept: &'static str,
-    /// Empty without a body.
-    pub(crate) content_type: &'static str,
-    pub(crate) body: Bytes,
-    /// Largest answer, bytes.
-    pub(crate) max_body_bytes: usize,
-}
-
 /// kube's client without its retries, which could not be counted.
 #[derive(Clone)]
 pub(crate) struct Transport {
-    client: kube::Client,
-    deadline: Duration,
-}
-
-impl<'a> Outgoing<'a> {
-    pub(crate) fn get(path: &'a str, accept: &'static str) -> Self {
-        Self {
-            method: Method::GET,
-            path,
-            accept,
-            content_type: "",
-            body: Bytes::new(),
-            max_body_bytes: MAX_BODY_BYTES,
-        }
-    }
+    pub(super) client: kube::Client,
+    pub(super) deadline: Duration,
 }
 
 impl Transport {
@@ -64,37 +38,16 @@ impl Transport {
         })
     }
 
-    pub(crate) fn client(&self) -> &kube::Client {
-        &self.client
-    }
-
-    pub(crate) fn set_deadline(&mut self, deadline: Duration) {
-        self.deadline = deadline;
-    }
-
     /// Reads the answer to its end; anything but 2xx is a failure.
-    pub(crate) async fn send(&self, outgoing: &Outgoing<'_>) -> Result<Bytes, ApiFailure> {
-        self.exchange(outgoing).await.map(|(_, body)| body)
-    }
-
-    /// [`Self::send`] that also returns the headers of the answer.
-    pub(crate) async fn exchange(
+    pub(crate) async fn send(
         &self,
-        outgoing: &Outgoing<'_>,
+        prepared: &Prepared,
+        max_body_bytes: usize,
     ) -> Result<(HeaderMap, Bytes), ApiFailure> {
-        let what = || {
-            let path = outgoing.path.split('?').next().unwrap_or_default();
-            format!("{} {path}", outgoing.method)
-        };
-        let mut request = Request::builder()
-            .method(outgoing.method.clone())
-            .uri(outgoing.path)
-            .header(header::ACCEPT, outgoing.accept);
-        if !outgoing.content_type.is_empty() {
-            request = request.header(header::CONTENT_TYPE, outgoing.content_type);
-        }
-        let request = request
-            .body(Body::from(outgoing.body.to_vec()))
+        let what = || prepared.method_and_path();
+        let max_body_bytes = max_body_bytes.min(MAX_BODY_BYTES);
+        let request = prepared
+            .to_http()
             .map_err(|error| ApiFailure::invalid(format!("{}: {error}", what())))?;
         let exchange = async {
             let response = self
@@ -103,7 +56,7 @@ impl Transport {
                 .await
                 .map_err(|error| ApiFailure::connection(&what(), &error))?;
             let (head, body) = response.into_parts();
-            let body = match Limited::new(body, outgoing.max_body_bytes).collect().await {
+            let body = match Limited::new(body, max_body_bytes).collect().await {
                 Ok(collected) => collected.to_bytes(),
                 Err(error) if error.is::<LengthLimitError>() => {
                     return Err(ApiFailure::own(
@@ -111,7 +64,7 @@ impl Transport {
                         format!(
                             "{}: the answer has more than {} bytes; select fewer objects",
                             what(),
-                            outgoing.max_body_bytes
+                            max_body_bytes
                         ),
                     ));
                 }
@@ -131,13 +84,9 @@ impl Transport {
         }
     }
 
-    pub(crate) async fn get_json(
-        &self,
-        path: &str,
-        accept: &'static str,
-    ) -> Result<Value, ApiFailure> {
-        let body = self.send(&Outgoing::get(path, accept)).await?;
-        parse(path, &body)
+    pub(crate) async fn json(&self, prepared: &Prepared) -> Result<Value, ApiFailure> {
+        let (_, body) = self.send(prepared, MAX_BODY_BYTES).await?;
+        parse(prepared.series(), &body)
     }
 }
 

@@ -31,7 +31,6 @@ pub enum Side {
 
 impl Estimate {
     /// Set if [`Estimate::value`] is only a bound for the quantile.
-    #[must_use]
     pub fn side(&self) -> Option<Side> {
         if self.at_most.is_infinite() {
             Some(Side::Above)
@@ -45,7 +44,6 @@ impl Estimate {
 
 impl Buckets {
     /// From bounds as Prometheus writes them, with their cumulative counts.
-    #[must_use]
     pub fn of<'a>(counts: impl IntoIterator<Item = (&'a str, f64)>) -> Self {
         let mut buckets = Self::default();
         for (bound, count) in counts {
@@ -77,23 +75,19 @@ impl Buckets {
     }
 
     /// Each upper bound, and the count of values at or below it; ascending.
-    #[must_use]
     pub fn bounds(&self) -> &[(f64, f64)] {
         &self.bounds
     }
 
-    #[must_use]
     pub fn count(&self) -> f64 {
         self.bounds.last().map_or(0.0, |(_, count)| *count)
     }
 
-    #[must_use]
     pub fn sum(&self) -> f64 {
         self.sum
     }
 
     /// `None` without values.
-    #[must_use]
     pub fn mean(&self) -> Option<f64> {
         let count = self.count();
         (count > 0.0).then(|| self.sum / count)
@@ -114,7 +108,6 @@ impl Buckets {
     }
 
     /// What was added since `earlier`; `None` if a count fell, because the server began anew.
-    #[must_use]
     pub(crate) fn since(&self, earlier: &Self) -> Option<Self> {
         let mut bounds = Vec::with_capacity(self.bounds.len());
         for (bound, count) in &self.bounds {
@@ -139,7 +132,6 @@ impl Buckets {
     }
 
     /// `q` from 0 to 1; `None` without values.
-    #[must_use]
     pub fn quantile(&self, q: f64) -> Option<Estimate> {
         let count = self.count();
         if count <= 0.0 {

@@ -75,7 +75,6 @@ impl Change {
     }
 
     /// Average over the time between the looks.
-    #[must_use]
     pub fn cores_used(&self) -> Option<f64> {
         let seconds = self.elapsed.as_secs_f64();
         (seconds > 0.0)
@@ -104,11 +103,10 @@ pub struct Changes {
 impl Changes {
     /// Matches instances by the start of their process, so that another instance behind a load balancer is not taken
     /// for a restart; then by address, if the process is younger than the first look.
-    #[must_use]
     pub fn between(before: &Scrape, after: &Scrape) -> Self {
         let mut changes = Self::default();
         let mut earlier: Vec<&InstanceSample> = before.samples.iter().collect();
-        let mut strangers = Vec::new();
+        let mut unmatched = Vec::new();
         for sample in &after.samples {
             match earlier
                 .iter()
@@ -117,10 +115,10 @@ impl Changes {
                 Some(at) => changes
                     .instances
                     .push(Change::between(earlier.swap_remove(at), sample)),
-                None => strangers.push(sample),
+                None => unmatched.push(sample),
             }
         }
-        for sample in strangers {
+        for sample in unmatched {
             let restarted = earlier.iter().position(|known| {
                 known.instance == sample.instance && started_after(sample, known)
             });
@@ -162,7 +160,6 @@ impl Changes {
     }
 
     /// True if nothing is missing: every instance was seen at both looks, and none began anew.
-    #[must_use]
     pub fn is_whole(&self) -> bool {
         self.came.is_empty()
             && self.went.is_empty()
@@ -171,7 +168,6 @@ impl Changes {
     }
 
     /// Sum over all instances.
-    #[must_use]
     pub fn counters(&self) -> Counters {
         let mut all = Counters::default();
         for change in &self.instances {
@@ -181,7 +177,6 @@ impl Changes {
     }
 
     /// Seats of all instances together, and the storage that they share.
-    #[must_use]
     pub fn sizes(&self) -> Sizes {
         let mut all = Sizes::default();
         for one in self.instances.iter().map(|change| &change.sizes) {

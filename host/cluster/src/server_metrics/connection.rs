@@ -23,9 +23,9 @@ use tokio_rustls::TlsConnector;
 
 use super::{
     error::ScrapeError,
-    find::{Origin, Place, authority},
+    find::{Origin, Place},
 };
-use crate::target::proxy::bare;
+use crate::target::proxy::{authority, bare};
 
 /// For dialling an address of the server's URL.
 const URL_DIAL: Duration = Duration::from_secs(5);
@@ -120,14 +120,8 @@ where
 fn host(target: &Target) -> String {
     let usual = if target.tls.is_some() { 443 } else { 80 };
     let whole = authority(&target.host, target.port);
-    if target.port == usual {
-        whole
-            .strip_suffix(&format!(":{usual}"))
-            .unwrap_or(&whole)
-            .to_owned()
-    } else {
-        whole
-    }
+    let short = whole.strip_suffix(&format!(":{usual}"));
+    short.unwrap_or(&whole).to_owned()
 }
 
 async fn through_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {

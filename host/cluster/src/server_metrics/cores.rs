@@ -65,7 +65,6 @@ impl CoreTimes {
 
     /// Share of the periods in which the tightest limit was used up; `None` where limits cannot be read. The kernel's
     /// throttled seconds would say less, since they are added up over all cores.
-    #[must_use]
     pub fn throttled(&self) -> Option<f64> {
         let limits = self.limits.iter();
         let shares = limits.map(|periods| periods.throttled / periods.all.max(1.0));

@@ -17,7 +17,6 @@ pub struct RequestKey {
 
 impl RequestKey {
     /// For people: `deployments.apps`, `pods/log`.
-    #[must_use]
     pub fn what(&self) -> String {
         let mut what = self.resource.clone();
         if !self.group.is_empty() {
@@ -49,7 +48,6 @@ pub struct WaitKey {
     pub executed: bool,
 }
 
-/// Calls of a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WebhookKey {
     /// As its configuration names it, or the definition of the custom resources that it converts.
@@ -77,13 +75,11 @@ pub struct Requests {
 }
 
 impl Requests {
-    #[must_use]
     pub fn count(&self) -> f64 {
         total(self.by_code.values().copied())
     }
 
     /// All scopes together.
-    #[must_use]
     pub fn all_times(&self) -> Buckets {
         let mut all = Buckets::default();
         for times in self.times.values() {
@@ -174,7 +170,6 @@ pub struct Counters {
 impl Counters {
     /// What was added since `earlier`, and whether the server began anew in between. If it did, only what was counted
     /// after that is known.
-    #[must_use]
     pub fn since(&self, earlier: &Self) -> (Self, bool) {
         self.without(earlier)
             .map_or_else(|| (self.clone(), true), |counters| (counters, false))
@@ -250,7 +245,6 @@ impl Counters {
     }
 
     /// Number of requests for resources. Watches are left out, since they are counted when they end.
-    #[must_use]
     pub fn answered(&self) -> f64 {
         let requests = self.requests.iter();
         let answered = requests.filter(|(key, _)| key.verb != "WATCH" && !key.resource.is_empty());
@@ -258,7 +252,6 @@ impl Counters {
     }
 
     /// Times of requests for resources, without watches and connections.
-    #[must_use]
     pub fn times(&self) -> Buckets {
         let mut all = Buckets::default();
         for (key, requests) in &self.requests {

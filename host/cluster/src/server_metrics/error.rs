@@ -30,7 +30,6 @@ pub enum ScrapeError {
 
 impl ScrapeError {
     /// True if the server answered, but not with numbers.
-    #[must_use]
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Status(_))
     }

@@ -6,6 +6,8 @@ use std::{future::Future, io, net::SocketAddr, pin::Pin};
 use kperf_load::plan::Target;
 use serde_json::Value;
 
+use crate::{api::json::items_of, target::proxy::authority};
+
 /// The EndpointSlice in which instances register themselves.
 pub(crate) const SLICE: &str =
     "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices/kubernetes";
@@ -85,36 +87,20 @@ pub(crate) async fn of_url(target: &Target, resolver: &dyn Resolve) -> io::Resul
 
 /// Addresses of ready endpoints, with the port for HTTPS.
 pub(crate) fn of_slice(slice: &Value) -> Vec<SocketAddr> {
-    let ports = slice["ports"].as_array();
-    let port = ports
-        .into_iter()
-        .flatten()
-        .find(|port| port["name"].as_str().unwrap_or_default() == "https")
-        .or_else(|| ports.and_then(|ports| ports.first()))
+    let port = items_of(&slice["ports"])
+        .find(|port| port["name"] == "https")
+        .or_else(|| slice["ports"].get(0))
         .and_then(|port| port["port"].as_u64())
         .and_then(|port| u16::try_from(port).ok());
     let Some(port) = port else {
         return Vec::new();
     };
-    let endpoints = slice["endpoints"].as_array();
-    endpoints
-        .into_iter()
-        .flatten()
+    items_of(&slice["endpoints"])
         .filter(|endpoint| endpoint["conditions"]["ready"].as_bool() != Some(false))
-        .filter_map(|endpoint| endpoint["addresses"].as_array())
-        .flatten()
+        .flat_map(|endpoint| items_of(&endpoint["addresses"]))
         .filter_map(|address| address.as_str()?.parse().ok())
         .map(|address| SocketAddr::new(address, port))
         .collect()
-}
-
-/// `HOST:PORT` as in a URL, with brackets around an IPv6 address.
-pub(crate) fn authority(host: &str, port: u16) -> String {
-    if host.contains(':') {
-        format!("[{host}]:{port}")
-    } else {
-        format!("{host}:{port}")
-    }
 }
 
 #[cfg(test)]

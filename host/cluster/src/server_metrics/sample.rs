@@ -102,12 +102,10 @@ impl InstanceSample {
     }
 
     /// Cores that the instance may use at once; `None` if it does not say.
-    #[must_use]
     pub fn cores(&self) -> Option<u32> {
         self.gomaxprocs.map(|threads| threads as u32)
     }
 
-    #[must_use]
     pub fn is_same_process(&self, other: &Self) -> bool {
         match (self.start_time, other.start_time) {
             (Some(ours), Some(theirs)) => ours.total_cmp(&theirs).is_eq(),

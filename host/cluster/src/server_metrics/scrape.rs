@@ -20,6 +20,7 @@ use super::{
     sample::{InstanceSample, wanted},
     text::Reader,
 };
+use crate::target::proxy::authority;
 
 /// For one instance, from dialling to the last line.
 const DEADLINE: Duration = Duration::from_secs(10);
@@ -52,7 +53,6 @@ pub struct Scrape {
 
 impl Scrape {
     /// By instance; `None` where an instance does not say.
-    #[must_use]
     pub fn cores(&self) -> Vec<(String, Option<u32>)> {
         let failed = self
             .failures
@@ -144,7 +144,6 @@ impl Scraper {
         self
     }
 
-    #[must_use]
     pub fn addresses(&self) -> Vec<&str> {
         self.places
             .iter()
@@ -157,7 +156,7 @@ impl Scraper {
         let mut scrape = Scrape::default();
         if let Some(reason) = &self.unresolved {
             scrape.failures.push(ScrapeFailure {
-                instance: find::authority(&self.target.host, self.target.port),
+                instance: authority(&self.target.host, self.target.port),
                 origin: Origin::Url,
                 error: ScrapeError::Connection(format!("{}: {reason}", self.target.host)),
             });

@@ -13,7 +13,6 @@ mod record;
 
 use std::{
     collections::BTreeMap,
-    fmt,
     sync::{
         Arc, Weak,
         atomic::{AtomicU64, Ordering},
@@ -79,6 +78,7 @@ impl Action {
 }
 
 /// An action, with its room in memory until it is done.
+#[derive(Debug)]
 struct Queued {
     action: Action,
     room: OwnedSemaphorePermit,
@@ -104,6 +104,7 @@ pub struct BulkOutcome {
 }
 
 /// Dropping a bulk cancels what is not done.
+#[derive(Debug)]
 pub struct Bulk {
     name: String,
     scheduled: bool,
@@ -113,14 +114,7 @@ pub struct Bulk {
     dispatcher: AbortOnDrop,
 }
 
-impl fmt::Debug for Bulk {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Bulk")
-            .field("name", &self.name)
-            .finish_non_exhaustive()
-    }
-}
-
+#[derive(Debug)]
 struct AbortOnDrop(JoinHandle<()>);
 
 impl Drop for AbortOnDrop {
@@ -129,6 +123,7 @@ impl Drop for AbortOnDrop {
     }
 }
 
+#[derive(Debug)]
 struct Shared {
     session: Arc<Session>,
     /// Stops this bulk alone.
@@ -245,7 +240,6 @@ impl Bulk {
     }
 
     /// Number of actions that were pushed and have not finished. Dropped with the bulk.
-    #[must_use]
     pub fn unfinished(&self) -> Weak<AtomicU64> {
         Arc::downgrade(&self.shared.unfinished)
     }
@@ -269,7 +263,7 @@ impl Bulk {
             // Counted before the wait, so that actions that are never started are known.
             self.shared.record.lock().actions += 1;
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
-            let room = Arc::clone(self.shared.session.action_memory());
+            let room = Arc::clone(&self.shared.session.action_memory);
             let room = tokio::select! {
                 biased;
                 () = self.shared.ended() => return Err(self.shared.reason()),

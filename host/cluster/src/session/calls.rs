@@ -7,8 +7,10 @@ use super::{
     operation::{Change, Operation, Performed},
 };
 use crate::{
-    access::grant::{Request, Verb},
-    api::{ApiFailure, DeleteOptions, ListBounds, Pages, PatchType, Resource, Scope, transport},
+    access::grant::Verb,
+    api::{
+        ApiFailure, Code, DeleteOptions, ListBounds, Pages, PatchType, Resource, Scope, transport,
+    },
 };
 
 impl Session {
@@ -51,14 +53,11 @@ impl Session {
         patch_type: PatchType,
         patch: &str,
     ) -> Result<Value, ApiFailure> {
+        let change = Change::Patch(patch_type);
         self.change(&Operation {
-            change: Change::Patch(patch_type),
-            api_version: api_version.to_owned(),
-            kind: kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
             subresource: subresource.to_owned(),
             body: patch.to_owned(),
+            ..Operation::of_object(change, api_version, kind, namespace, name)
         })
         .await
     }
@@ -71,15 +70,8 @@ impl Session {
         namespace: &str,
         name: &str,
     ) -> Result<(), ApiFailure> {
-        self.change(&Operation {
-            api_version: api_version.to_owned(),
-            kind: kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            ..Operation::of_manifest(Change::Delete, "")
-        })
-        .await
-        .map(drop)
+        let deletion = Operation::of_object(Change::Delete, api_version, kind, namespace, name);
+        self.change(&deletion).await.map(drop)
     }
 
     /// Deletes the objects of a kind that the run created, within the scope. An empty namespace means each one in which
@@ -106,19 +98,10 @@ impl Session {
             label_selector = format!("{label_selector},{}", scope.label_selector);
         }
         for namespace in namespaces {
-            self.decide(&Request {
-                verb: Verb::DeleteCollection,
-                group: &resource.group,
-                resource: &resource.plural,
-                subresource: "",
-                namespace: Some(&namespace),
-                name: None,
-            })?;
-            let here = Scope {
-                namespace,
-                label_selector: label_selector.clone(),
-                field_selector: scope.field_selector.clone(),
-            };
+            self.allow(Verb::DeleteCollection, &resource, "", &namespace, "")?;
+            let here = Scope::namespace(namespace)
+                .labels(&label_selector)
+                .fields(&scope.field_selector);
             let options = DeleteOptions::default();
             self.retried(|| self.cluster.delete_collection(&resource, &here, &options))
                 .await?;
@@ -135,16 +118,22 @@ impl Session {
         name: &str,
     ) -> Result<Value, ApiFailure> {
         let resource = self.resource(api_version, kind).await?;
-        self.decide(&Request {
-            verb: Verb::Get,
-            group: &resource.group,
-            resource: &resource.plural,
-            subresource: "",
-            namespace: Some(namespace),
-            name: Some(name),
-        })?;
-        self.retried(|| self.cluster.get(&resource, namespace, name))
-            .await
+        self.allow(Verb::Get, &resource, "", namespace, name)?;
+        self.stored(&resource, namespace, name).await
+    }
+
+    /// [`Self::get`] for an object that may not exist.
+    pub(crate) async fn find(
+        &self,
+        api_version: &str,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Result<Option<Value>, ApiFailure> {
+        match self.get(api_version, kind, namespace, name).await {
+            Err(failure) if failure.code == Code::NotFound => Ok(None),
+            found => found.map(Some),
+        }
     }
 
     /// All pages. Fails with `too-large` beyond the default [`ListBounds`].
@@ -155,14 +144,7 @@ impl Session {
         scope: &Scope,
     ) -> Result<Vec<Value>, ApiFailure> {
         let resource = self.resource(api_version, kind).await?;
-        self.decide(&Request {
-            verb: Verb::List,
-            group: &resource.group,
-            resource: &resource.plural,
-            subresource: "",
-            namespace: Some(&scope.namespace),
-            name: None,
-        })?;
+        self.allow(Verb::List, &resource, "", &scope.namespace, "")?;
         self.retried(|| self.cluster.list(&resource, scope, ListBounds::default()))
             .await
     }

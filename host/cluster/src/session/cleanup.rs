@@ -12,7 +12,10 @@ mod sweep;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
 
-use crate::{access::run::RunId, api::Cluster};
+use crate::{
+    access::run::RunId,
+    api::{Cluster, json::full_name},
+};
 
 pub use crate::session::objects::RunObjects;
 pub(crate) use found::what_holds;
@@ -32,11 +35,8 @@ pub struct Left {
 
 impl fmt::Display for Left {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} ", self.resource)?;
-        if !self.namespace.is_empty() {
-            write!(f, "{}/", self.namespace)?;
-        }
-        write!(f, "{}: {}", self.name, self.holding)
+        let name = full_name(&self.namespace, &self.name);
+        write!(f, "{} {name}: {}", self.resource, self.holding)
     }
 }
 
@@ -57,7 +57,6 @@ pub struct CleanReport {
 
 impl CleanReport {
     /// True if nothing of the run is left, as far as could be seen.
-    #[must_use]
     pub fn is_complete(&self) -> bool {
         self.left_count == 0 && self.errors.is_empty()
     }

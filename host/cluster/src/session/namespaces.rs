@@ -54,7 +54,7 @@ impl Session {
     async fn created_namespace(&self, name: &str, uid: &str) -> Result<Value, ApiFailure> {
         let namespaces = self.resource("v1", "Namespace").await?;
         let found = self
-            .retried(|| self.cluster.get(&namespaces, "", name))
+            .stored(&namespaces, "", name)
             .await
             .and_then(|namespace| {
                 if namespace["metadata"]["uid"] == uid {

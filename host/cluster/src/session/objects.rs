@@ -104,7 +104,6 @@ impl RunObjects {
         }
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.kinds.is_empty()
     }

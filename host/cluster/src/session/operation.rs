@@ -76,16 +76,29 @@ impl Operation {
     }
 
     /// An operation whose kind, namespace and name are in its manifest.
-    #[must_use]
     pub fn of_manifest(change: Change, manifest: impl Into<String>) -> Self {
         Self {
-            change,
-            api_version: String::new(),
-            kind: String::new(),
-            namespace: String::new(),
-            name: String::new(),
-            subresource: String::new(),
             body: manifest.into(),
+            ..Self::of_object(change, "", "", "", "")
+        }
+    }
+
+    /// An operation without a body.
+    pub fn of_object(
+        change: Change,
+        api_version: &str,
+        kind: &str,
+        namespace: &str,
+        name: &str,
+    ) -> Self {
+        Self {
+            change,
+            api_version: api_version.to_owned(),
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
+            subresource: String::new(),
+            body: String::new(),
         }
     }
 }
@@ -180,7 +193,7 @@ impl Session {
 
     async fn carry_out(&self, ready: &Ready) -> Performed {
         let stop = self.stop();
-        let is_kept = ready.creates && !self.is_upkeep();
+        let is_kept = ready.creates && !self.is_upkeep;
         if is_kept {
             // Recorded before it is sent, so that the clean-up looks for it even if the run ends meanwhile.
             self.record(&ready.resource, &ready.namespace, &ready.name);
@@ -207,7 +220,7 @@ impl Session {
         }
         if is_kept && is_answered {
             let (resource, namespace) = (&ready.resource, &ready.namespace);
-            self.objects_mut().answer(resource, namespace, &ready.name);
+            self.objects.lock().answer(resource, namespace, &ready.name);
         }
         if result.is_ok() && ready.change == Change::Delete && ready.resource.is("", "namespaces") {
             self.let_namespace_go(&ready.name);
@@ -222,7 +235,7 @@ impl Session {
     }
 
     async fn send(&self, ready: &Ready, stop: &Stop) -> Tried<Bytes> {
-        let mut tried = with_retries(self.limits(), ready.repeatable, stop, || {
+        let mut tried = with_retries(&self.limits, ready.repeatable, stop, || {
             self.cluster().send(&ready.prepared)
         })
         .await;
@@ -236,19 +249,9 @@ impl Session {
                     && ready.change == Change::Create
                     && tried.may_have_happened =>
             {
-                let object = self
-                    .retried(|| {
-                        let Ready {
-                            resource,
-                            namespace,
-                            name,
-                            ..
-                        } = ready;
-                        self.cluster().get(resource, namespace, name)
-                    })
-                    .await;
-                match object {
-                    Ok(object) if self.is_upkeep() || self.run().owns(&object["metadata"]) => {
+                let object = self.stored(&ready.resource, &ready.namespace, &ready.name);
+                match object.await {
+                    Ok(object) if self.is_upkeep || self.run().owns(&object["metadata"]) => {
                         Ok(object.to_string().into())
                     }
                     _ => Err(failure),

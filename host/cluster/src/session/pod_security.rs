@@ -127,7 +127,7 @@ impl Session {
     /// about the cluster: the namespace has a level of its own, or the pod is refused for another reason.
     async fn refuses_ordinary_pods(&self, namespace: &str) -> Option<bool> {
         let namespaces = self.resource("v1", "Namespace").await.ok()?;
-        let found = self.retried(|| self.cluster.get(&namespaces, "", namespace));
+        let found = self.stored(&namespaces, "", namespace);
         if level(&found.await.ok()?).is_some() {
             return None;
         }

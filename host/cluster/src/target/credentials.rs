@@ -70,12 +70,8 @@ pub(crate) async fn build(
         };
         return Ok((Arc::new(fixed), identity));
     };
-    let first = ask(&mut service)
-        .await
-        .map_err(|error| match error.downcast::<AuthError>() {
-            Ok(error) => described(info, origin, &error),
-            Err(other) => failed(info, origin, other.to_string()),
-        })?;
+    let first = ask(&mut service).await;
+    let first = first.map_err(|error| of_layer(info, origin, error))?;
     if info.exec.is_none() && info.auth_provider.is_none() {
         let mut headers = fixed;
         headers.insert(AUTHORIZATION, first);
@@ -97,36 +93,22 @@ pub(crate) async fn build(
 /// if there is one.
 fn open(config: &kube::Config) -> Result<Option<Asked>, kube::Error> {
     let layer = config.auth_layer()?;
-    Ok(layer.map(|layer| BoxCloneService::new(layer.layer(Capture))))
+    Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
 }
 
 const UNSENDABLE: &str = "the token it gave cannot be sent as a header";
 const NO_TOKEN: &str = "the plugin gave no token";
 
+type Asked = BoxCloneService<Request<Body>, Response<()>, BoxError>;
+
 /// Answers every request with the headers that kube's layers put on it.
-#[derive(Clone)]
-struct Capture;
-
-impl Service<Request<Body>> for Capture {
-    type Response = Response<()>;
-    type Error = BoxError;
-    type Future = std::future::Ready<Result<Response<()>, BoxError>>;
-
-    fn poll_ready(
-        &mut self,
-        _: &mut std::task::Context<'_>,
-    ) -> std::task::Poll<Result<(), BoxError>> {
-        std::task::Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: Request<Body>) -> Self::Future {
+fn echo() -> Asked {
+    BoxCloneService::new(tower::service_fn(|request: Request<Body>| {
         let mut answer = Response::new(());
         *answer.headers_mut() = request.into_parts().0.headers;
-        std::future::ready(Ok(answer))
-    }
+        std::future::ready(Ok::<_, BoxError>(answer))
+    }))
 }
-
-type Asked = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
 async fn captured<S>(service: &mut S) -> Result<HeaderMap, BoxError>
 where
@@ -149,16 +131,12 @@ async fn ask(service: &mut Asked) -> Result<HeaderValue, BoxError> {
 
 /// The `impersonate-*` headers of `as`, `as-groups`, `as-uid` and `as-user-extra`.
 async fn impersonation(loaded: &Loaded) -> Result<HeaderMap, TargetError> {
-    let unusable = |reason: String| TargetError::Setting {
-        origin: loaded.user_origin.clone(),
-        key: "as".into(),
-        reason,
-    };
+    let unusable = |reason: String| TargetError::setting(&loaded.user_origin, "as", reason);
     let layer = loaded
         .config
         .extra_headers_layer()
         .map_err(|error| unusable(format!("cannot be sent as a header: {error}")))?;
-    captured(&mut layer.layer(Capture))
+    captured(&mut layer.layer(echo()))
         .await
         .map_err(|error| unusable(error.to_string()))
 }
@@ -174,15 +152,14 @@ struct FromKube {
 
 impl Rotate for FromKube {
     fn next(&mut self, is_refused: bool) -> Result<HeaderValue, String> {
-        if self.runtime.is_none() {
-            let runtime = tokio::runtime::Builder::new_current_thread()
-                .enable_all()
-                .build()
-                .map_err(|error| error.to_string())?;
-            self.runtime = Some(runtime);
-        }
-        let Some(runtime) = &self.runtime else {
-            return Err("there is no runtime".into());
+        let runtime = match &mut self.runtime {
+            Some(runtime) => runtime,
+            none => {
+                let runtime = tokio::runtime::Builder::new_current_thread()
+                    .enable_all()
+                    .build();
+                none.insert(runtime.map_err(|error| error.to_string())?)
+            }
         };
         let info = &self.config.auth_info;
         let renewed = runtime.block_on(async {
@@ -199,10 +176,14 @@ impl Rotate for FromKube {
             }
             ask(&mut self.service).await
         });
-        renewed.map_err(|error: BoxError| match error.downcast::<AuthError>() {
-            Ok(error) => described(info, &self.origin, &error).to_string(),
-            Err(other) => failed(info, &self.origin, other.to_string()).to_string(),
-        })
+        renewed.map_err(|error| of_layer(info, &self.origin, error).to_string())
+    }
+}
+
+fn of_layer(info: &AuthInfo, origin: &str, error: BoxError) -> TargetError {
+    match error.downcast::<AuthError>() {
+        Ok(error) => described(info, origin, &error),
+        Err(other) => failed(info, origin, other.to_string()),
     }
 }
 
@@ -216,26 +197,16 @@ fn failed(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
                 .unwrap_or_else(|| "(no command)".into()),
             reason,
         },
-        (None, Some(provider)) => TargetError::Setting {
-            origin: origin.into(),
-            key: format!("auth-provider {}", provider.name),
-            reason,
-        },
-        (None, None) => TargetError::Setting {
-            origin: origin.into(),
-            key: "credentials".into(),
-            reason,
-        },
+        (None, Some(provider)) => {
+            TargetError::setting(origin, &format!("auth-provider {}", provider.name), reason)
+        }
+        (None, None) => TargetError::setting(origin, "credentials", reason),
     }
 }
 
 /// Messages of our own for kube's errors, whose texts may quote arguments, environment and output of a plugin.
 fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
-    let setting = |key: &str, reason: &str| TargetError::Setting {
-        origin: origin.into(),
-        key: key.into(),
-        reason: reason.into(),
-    };
+    let setting = |key: &str, reason: &str| TargetError::setting(origin, key, reason);
     let reason = match error {
         AuthError::InvalidBasicAuth(_) => {
             return setting(
@@ -244,10 +215,7 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             );
         }
         AuthError::InvalidBearerToken(_) if info.exec.is_none() => {
-            return setting(
-                "token",
-                "cannot be sent as a header; it holds a line break or another control character",
-            );
+            return setting("token", super::settings::NO_HEADER);
         }
         AuthError::InvalidBearerToken(_) => UNSENDABLE.to_owned(),
         AuthError::AuthExecStart(source) => {

@@ -18,7 +18,7 @@ use tower::{BoxError, Service};
 
 use crate::target::{
     environment::Environment,
-    proxy::{bare, choose},
+    proxy::{authority, bare, choose},
 };
 
 /// Idle time after which the kernel asks whether the peer of a silent connection is still there, as in Go's client.
@@ -48,7 +48,6 @@ impl Dial {
     }
 
     /// For servers beside clusters. Only https goes through the proxy that the environment names.
-    #[must_use]
     pub fn by_environment(within: Duration) -> Self {
         let environment = Environment::beside_clusters();
         Self::new(Proxies::OfEnvironment(Arc::new(environment)), within)
@@ -105,12 +104,7 @@ impl Service<Uri> for Dial {
                 443
             };
             let port = to.port_u16().unwrap_or(usual);
-            let address = if proxy.host.contains(':') {
-                format!("http://[{}]:{}", proxy.host, proxy.port)
-            } else {
-                format!("http://{}:{}", proxy.host, proxy.port)
-            };
-            let address: Uri = address.parse()?;
+            let address: Uri = format!("http://{}", authority(&proxy.host, proxy.port)).parse()?;
             let dialled = async {
                 let stream = direct.call(address).await.map_err(|error| {
                     let cause = error

@@ -29,7 +29,6 @@ pub struct Environment {
 }
 
 impl Environment {
-    #[must_use]
     pub fn of_process() -> Self {
         Self {
             kubeconfig: env::var_os("KUBECONFIG").filter(|value| !value.is_empty()),

@@ -66,3 +66,13 @@ pub enum TargetError {
         reason: String,
     },
 }
+
+impl TargetError {
+    pub(crate) fn setting(origin: &str, key: &str, reason: impl Into<String>) -> Self {
+        Self::Setting {
+            origin: origin.to_owned(),
+            key: key.to_owned(),
+            reason: reason.into(),
+        }
+    }
+}

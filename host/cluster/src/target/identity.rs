@@ -6,7 +6,7 @@
 use std::{
     fmt,
     sync::{
-        Arc, PoisonError, RwLock,
+        Arc,
         mpsc::{self, RecvTimeoutError},
     },
     thread,
@@ -14,6 +14,7 @@ use std::{
 };
 
 use kube::client::ConfigExt as _;
+use parking_lot::RwLock;
 use rustls::{
     InconsistentKeys, SignatureScheme,
     client::ResolvesClientCert,
@@ -77,7 +78,7 @@ pub(crate) fn of_plugin(
             match ask(&config) {
                 Ok(next) => {
                     end = end_of(&next).unwrap_or(end);
-                    *shared.write().unwrap_or_else(PoisonError::into_inner) = next;
+                    *shared.write() = next;
                 }
                 Err(_) => tracing::warn!(
                     "the client certificate was not renewed, the last one stays in use: its plugin failed"
@@ -116,8 +117,7 @@ impl ResolvesClientCert for Renewed {
         root_hint_subjects: &[&[u8]],
         schemes: &[SignatureScheme],
     ) -> Option<Arc<CertifiedKey>> {
-        let current = self.current.read().unwrap_or_else(PoisonError::into_inner);
-        current.resolve(root_hint_subjects, schemes)
+        self.current.read().resolve(root_hint_subjects, schemes)
     }
 
     fn has_certs(&self) -> bool {

@@ -7,11 +7,10 @@ use crate::target::{environment::Environment, error::TargetError, loaded::Loaded
 pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
     let origin = "service account of this pod".to_owned();
     let variable = |key: &str, value: &Option<String>| {
-        value.clone().ok_or_else(|| TargetError::Setting {
-            origin: origin.clone(),
-            key: key.into(),
-            reason: "is not set: this is not a pod; pass --kubeconfig FILE or --server URL".into(),
-        })
+        let reason = "is not set: this is not a pod; pass --kubeconfig FILE or --server URL";
+        value
+            .clone()
+            .ok_or_else(|| TargetError::setting(&origin, key, reason))
     };
     let host = variable("KUBERNETES_SERVICE_HOST", &environment.service_host)?;
     let port = variable("KUBERNETES_SERVICE_PORT", &environment.service_port)?;
@@ -33,22 +32,10 @@ pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
     config.root_cert = tls::certificates(&origin, ("", None), ("ca.crt", Some(&file)))?;
     // With the file's path kube follows the rotation of the authority.
     config.root_cert_file = Some(authority);
-    config.auth_info.token_file = Some(
-        environment
-            .service_account
-            .join("token")
-            .display()
-            .to_string(),
-    );
+    let token = environment.service_account.join("token");
+    config.auth_info.token_file = Some(token.display().to_string());
     if let Ok(namespace) = std::fs::read_to_string(environment.service_account.join("namespace")) {
         config.default_namespace = namespace.trim().to_owned();
     }
-    Ok(Loaded {
-        description: origin.clone(),
-        config,
-        cluster_origin: origin.clone(),
-        user_origin: origin,
-        proxy_url: None,
-        warnings: Vec::new(),
-    })
+    Ok(Loaded::without_kubeconfig(config, &origin, origin.clone()))
 }

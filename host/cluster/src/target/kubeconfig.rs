@@ -201,11 +201,7 @@ fn config_of(
     user: AuthInfo,
     origin: &str,
 ) -> Result<kube::Config, TargetError> {
-    let setting = |key: &str, reason: String| TargetError::Setting {
-        origin: origin.to_owned(),
-        key: key.to_owned(),
-        reason,
-    };
+    let setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
     let is_insecure = cluster.insecure_skip_tls_verify == Some(true);
     let has_certificate =
         user.client_certificate.is_some() || user.client_certificate_data.is_some();
@@ -337,14 +333,10 @@ fn read(paths: &[PathBuf]) -> Result<Vec<(PathBuf, Kubeconfig)>, TargetError> {
 }
 
 fn names_of(files: &[(PathBuf, Kubeconfig)]) -> String {
-    let paths: Vec<_> = files.iter().map(|(path, _)| path.clone()).collect();
-    join(&paths)
+    join(files.iter().map(|(path, _)| path))
 }
 
-fn join(paths: &[PathBuf]) -> String {
-    let names: Vec<_> = paths
-        .iter()
-        .map(|path| path.display().to_string())
-        .collect();
-    names.join(", ")
+fn join<'p>(paths: impl IntoIterator<Item = &'p PathBuf>) -> String {
+    let names = paths.into_iter().map(|path| path.display().to_string());
+    names.collect::<Vec<_>>().join(", ")
 }

@@ -1,7 +1,6 @@
 //! What a source says, before anything is built from it.
 
 pub(crate) struct Loaded {
-    /// For people.
     pub(crate) description: String,
     /// Without proxy.
     pub(crate) config: kube::Config,
@@ -12,4 +11,21 @@ pub(crate) struct Loaded {
     /// The cluster's `proxy-url`.
     pub(crate) proxy_url: Option<String>,
     pub(crate) warnings: Vec<String>,
+}
+
+impl Loaded {
+    pub(crate) fn without_kubeconfig(
+        config: kube::Config,
+        origin: &str,
+        description: String,
+    ) -> Self {
+        Self {
+            description,
+            config,
+            cluster_origin: origin.to_owned(),
+            user_origin: origin.to_owned(),
+            proxy_url: None,
+            warnings: Vec::new(),
+        }
+    }
 }

@@ -8,7 +8,7 @@ use hyper_util::client::proxy::matcher::{Intercept, Matcher};
 use ipnet::IpNet;
 use kperf_load::plan::{Proxy, ProxyKind};
 
-use crate::target::{environment::Environment, error::TargetError, secrets};
+use crate::target::{environment::Environment, error::TargetError, secrets, server::complete_url};
 
 /// The proxy for `server`, and its URL for kube's own client.
 pub(crate) fn choose(
@@ -26,11 +26,7 @@ pub(crate) fn choose(
     };
     let matcher = Matcher::builder().all(url.to_owned()).build();
     let proxy = matcher.intercept(server).and_then(|found| of(&found));
-    let full = if url.contains("://") {
-        url.parse()
-    } else {
-        format!("http://{url}").parse()
-    };
+    let full = complete_url(url, "http").parse();
     let (Some(proxy), Ok::<Uri, _>(full)) = (proxy, full) else {
         // The message does not repeat the value, which may hold a password.
         return Err(TargetError::Setting {
@@ -123,13 +119,21 @@ fn of(intercept: &Intercept) -> Option<Proxy> {
     })
 }
 
+/// `HOST:PORT` as in a URL, with brackets around an IPv6 address.
+pub(crate) fn authority(host: &str, port: u16) -> String {
+    if host.contains(':') {
+        format!("[{host}]:{port}")
+    } else {
+        format!("{host}:{port}")
+    }
+}
+
 /// Without the brackets of an IPv6 address.
 pub(crate) fn bare(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
 /// True if the host is this machine, for which no proxy is used.
-#[must_use]
 pub fn is_loopback(host: &str) -> bool {
     let host = bare(host);
     host.eq_ignore_ascii_case("localhost")

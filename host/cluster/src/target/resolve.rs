@@ -113,11 +113,7 @@ struct Address {
 impl Address {
     fn of(loaded: &Loaded) -> Result<Self, TargetError> {
         let url = &loaded.config.cluster_url;
-        let invalid = |reason: &str| TargetError::Setting {
-            origin: loaded.cluster_origin.clone(),
-            key: "server".into(),
-            reason: reason.into(),
-        };
+        let invalid = |reason: &str| TargetError::setting(&loaded.cluster_origin, "server", reason);
         let encrypted = match url.scheme_str() {
             Some("https") => true,
             Some("http") => false,
@@ -147,21 +143,12 @@ impl Address {
             None if url.authority().is_some_and(|a| a.as_str().ends_with(':')) => {
                 return Err(invalid("has an empty port"));
             }
-            None => {
-                if encrypted {
-                    443
-                } else {
-                    80
-                }
-            }
+            None if encrypted => 443,
+            None => 80,
             Some(port) => port.as_u16(),
         };
-        let segments: Vec<_> = url
-            .path()
-            .split('/')
-            .filter(|part| !part.is_empty())
-            .collect();
-        let path_prefix: String = segments.iter().map(|part| format!("/{part}")).collect();
+        let segments = url.path().split('/').filter(|part| !part.is_empty());
+        let path_prefix = segments.map(|part| format!("/{part}")).collect();
         Ok(Self {
             encrypted,
             host,
@@ -180,23 +167,7 @@ fn load(environment: &Environment, source: &TargetSource) -> Result<Loaded, Targ
         TargetSource::Text(config) => {
             kubeconfig::pick(&[("kubeconfig".into(), config.as_ref().clone())], None)
         }
-        TargetSource::Server {
-            url,
-            token,
-            token_file,
-            ca_file,
-            client_certificate,
-            client_key,
-            insecure_skip_tls_verify,
-        } => server::load(&server::Flags {
-            url,
-            token: token.as_deref(),
-            token_file: token_file.as_deref(),
-            ca_file: ca_file.as_deref(),
-            client_certificate: client_certificate.as_deref(),
-            client_key: client_key.as_deref(),
-            insecure_skip_tls_verify: *insecure_skip_tls_verify,
-        }),
+        TargetSource::Server(flags) => server::load(flags),
     }?;
     secrets::note_user(&loaded.config.auth_info);
     Ok(loaded)

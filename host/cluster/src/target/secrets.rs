@@ -33,7 +33,6 @@ const CLIENT_KEY: &str = "the client key for the API server";
 
 #[derive(Clone, Debug)]
 pub struct Secret {
-    /// For messages.
     pub name: String,
     pub text: SecretString,
 }
@@ -47,13 +46,11 @@ struct Noted {
 static NOTED: LazyLock<Mutex<Noted>> = LazyLock::new(Mutex::default);
 
 /// All secrets noted so far. The same `Arc` comes back until there is another secret.
-#[must_use]
 pub fn noted() -> Arc<Vec<Secret>> {
     Arc::clone(&NOTED.lock().texts)
 }
 
 /// Name of a file that holds a secret, by whichever path or link it was opened; `None` for other files.
-#[must_use]
 pub fn name_of_file(file: &Metadata) -> Option<&'static str> {
     let is_same = |path: &Path| {
         let found = fs::metadata(path);
@@ -109,7 +106,6 @@ pub(crate) fn note_header(value: &HeaderValue) {
     }
 }
 
-/// Notes all secrets of a user.
 pub(crate) fn note_user(user: &AuthInfo) {
     const CERTIFICATE: &str = "the client certificate for the API server";
     for (name, file) in [

@@ -1,28 +1,30 @@
 //! A server given by flags: `--server URL` with token, authority and client certificate.
 
-use std::path::Path;
+use std::path::PathBuf;
 
 use http::Uri;
 
 use crate::target::{error::TargetError, loaded::Loaded, settings::check_user, tls};
 
-pub(crate) struct Flags<'a> {
-    pub(crate) url: &'a str,
-    pub(crate) token: Option<&'a str>,
-    pub(crate) token_file: Option<&'a Path>,
-    pub(crate) ca_file: Option<&'a Path>,
-    pub(crate) client_certificate: Option<&'a Path>,
-    pub(crate) client_key: Option<&'a Path>,
-    pub(crate) insecure_skip_tls_verify: bool,
+/// No `Debug`: the token is a secret, and the URL may hold a password.
+#[derive(Clone, Default)]
+pub struct ServerFlags {
+    /// `https` if it has no scheme.
+    pub url: String,
+    pub token: Option<String>,
+    /// Holds a bearer token; read again while it is used.
+    pub token_file: Option<PathBuf>,
+    /// PEM of the authorities to trust; `None` = those of the system.
+    pub ca_file: Option<PathBuf>,
+    /// PEM, as is the key.
+    pub client_certificate: Option<PathBuf>,
+    pub client_key: Option<PathBuf>,
+    pub insecure_skip_tls_verify: bool,
 }
 
-pub(crate) fn load(source: &Flags<'_>) -> Result<Loaded, TargetError> {
-    let origin = "command line".to_owned();
-    let setting = |key: &str, reason: &str| TargetError::Setting {
-        origin: origin.clone(),
-        key: key.into(),
-        reason: reason.into(),
-    };
+pub(crate) fn load(source: &ServerFlags) -> Result<Loaded, TargetError> {
+    let origin = "command line";
+    let setting = |key: &str, reason: &str| TargetError::setting(origin, key, reason);
     if source.token.is_some() && source.token_file.is_some() {
         return Err(setting(
             "--token",
@@ -35,35 +37,28 @@ pub(crate) fn load(source: &Flags<'_>) -> Result<Loaded, TargetError> {
             "cannot be given together with --ca-file",
         ));
     }
-    let url: Uri = complete_url(source.url, "https")
+    let url: Uri = complete_url(&source.url, "https")
         .parse()
         .map_err(|error| setting("--server", &format!("is not a URL ({error})")))?;
     let mut config = kube::Config::new(url);
     config.accept_invalid_certs = source.insecure_skip_tls_verify;
-    let text = |path: Option<&Path>| path.map(|path| path.display().to_string());
-    let authorities = text(source.ca_file);
+    let text = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
+    let authorities = text(&source.ca_file);
     config.root_cert =
-        tls::certificates(&origin, ("", None), ("--ca-file", authorities.as_deref()))?;
+        tls::certificates(origin, ("", None), ("--ca-file", authorities.as_deref()))?;
     let user = &mut config.auth_info;
-    user.client_certificate = text(source.client_certificate);
-    user.client_key = text(source.client_key);
-    user.token_file = text(source.token_file);
-    user.token = source.token.map(Into::into);
-    check_user(user, &origin)?;
+    user.client_certificate = text(&source.client_certificate);
+    user.client_key = text(&source.client_key);
+    user.token_file = text(&source.token_file);
+    user.token = source.token.as_deref().map(Into::into);
+    check_user(user, origin)?;
     if source.token.is_some() && user.token.is_none() {
         return Err(setting("--token", "is empty"));
     }
-    Ok(Loaded {
-        description: kperf_text::flag("--server", without_userinfo(source.url)),
-        config,
-        cluster_origin: origin.clone(),
-        user_origin: origin,
-        proxy_url: None,
-        warnings: Vec::new(),
-    })
+    let description = kperf_text::flag("--server", without_userinfo(&source.url));
+    Ok(Loaded::without_kubeconfig(config, origin, description))
 }
 
-/// Completes a URL without scheme.
 pub(crate) fn complete_url(url: &str, scheme: &str) -> String {
     let url = url.trim();
     if url.contains("://") {

@@ -9,6 +9,9 @@ use crate::target::{
     tls::{self, Material},
 };
 
+pub(super) const NO_HEADER: &str =
+    "cannot be sent as a header; it holds a line break or another control character";
+
 /// Returns the certificate authorities, if the cluster has its own.
 pub(crate) fn check_cluster(
     cluster: &mut Cluster,
@@ -29,11 +32,8 @@ pub(crate) fn check_cluster(
         data.retain(|c| !c.is_whitespace());
     }
     if cluster.server.is_none() {
-        return Err(TargetError::Setting {
-            origin: origin.into(),
-            key: "server".into(),
-            reason: "is missing; give the URL of the API server".into(),
-        });
+        let reason = "is missing; give the URL of the API server";
+        return Err(TargetError::setting(origin, "server", reason));
     }
     let authorities = tls::certificates(
         origin,
@@ -97,12 +97,8 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
         ("client-key", info.client_key.as_deref()),
     )?;
     if certificate.is_some() && key.is_none() {
-        return Err(TargetError::Setting {
-            origin: origin.into(),
-            key: "client-key".into(),
-            reason: "is missing beside the client certificate; give client-key or client-key-data"
-                .into(),
-        });
+        let reason = "is missing beside the client certificate; give client-key or client-key-data";
+        return Err(TargetError::setting(origin, "client-key", reason));
     }
     // client-go asks a plugin only for a user without credentials, and a provider only for one without a token.
     let has_login = info.token.is_some() || info.token_file.is_some() || info.username.is_some();
@@ -126,13 +122,7 @@ pub(crate) fn check_terminal(exec: &mut ExecConfig, has_terminal: bool) {
 /// kube's layer panics over a token that is no header value.
 fn sendable(token: &str, origin: &str) -> Result<Option<secrecy::SecretString>, TargetError> {
     if HeaderValue::from_str(token).is_err() {
-        return Err(TargetError::Setting {
-            origin: origin.into(),
-            key: "token".into(),
-            reason:
-                "cannot be sent as a header; it holds a line break or another control character"
-                    .into(),
-        });
+        return Err(TargetError::setting(origin, "token", NO_HEADER));
     }
     Ok(Some(token)
         .filter(|token| !token.is_empty())

@@ -9,7 +9,7 @@ use crate::target::{
     environment::Environment,
     error::TargetError,
     kubeconfig::{self, Kubeconfig},
-    server,
+    server::{self, ServerFlags},
 };
 
 #[derive(Clone)]
@@ -24,21 +24,7 @@ pub enum TargetSource {
     Text(Box<Kubeconfig>),
     /// The service account of the pod this process runs in.
     InCluster,
-    /// A server given by flags.
-    Server {
-        /// `https` if it has no scheme.
-        url: String,
-        token: Option<String>,
-        /// Holds a bearer token; read again while it is used.
-        token_file: Option<PathBuf>,
-        /// PEM of the authorities to trust; `None` = those of the system.
-        ca_file: Option<PathBuf>,
-        /// PEM.
-        client_certificate: Option<PathBuf>,
-        /// PEM.
-        client_key: Option<PathBuf>,
-        insecure_skip_tls_verify: bool,
-    },
+    Server(ServerFlags),
 }
 
 impl TargetSource {
@@ -63,7 +49,7 @@ impl fmt::Debug for TargetSource {
                 .field(&config.current_context)
                 .finish(),
             Self::InCluster => formatter.write_str("InCluster"),
-            Self::Server { url, .. } => formatter
+            Self::Server(ServerFlags { url, .. }) => formatter
                 .debug_struct("Server")
                 .field("url", &server::without_userinfo(url))
                 .finish_non_exhaustive(),

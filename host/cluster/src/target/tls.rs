@@ -37,11 +37,7 @@ pub(crate) fn checked_pem(
     (data_key, data): (&str, Option<&str>),
     (file_key, file): (&str, Option<&str>),
 ) -> Result<Option<Vec<u8>>, TargetError> {
-    let setting = |key: &str, reason: String| TargetError::Setting {
-        origin: origin.into(),
-        key: key.into(),
-        reason,
-    };
+    let setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
     let (key, pem) = match (data, file) {
         (Some(data), _) => {
             // The decoder's message would give a byte of the key and its offset.

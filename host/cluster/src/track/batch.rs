@@ -18,7 +18,6 @@ pub(crate) struct Piece {
 
 /// Most bytes that are read and stamped before any are parsed.
 const MAX_BATCH_BYTES: usize = 1 << 20;
-/// Most frames in a batch.
 const MAX_BATCH_FRAMES: usize = 256;
 
 /// Waits for bytes, then takes all that are there, and stamps each frame before anything is parsed. Returns how the

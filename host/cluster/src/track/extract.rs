@@ -208,28 +208,12 @@ impl<'de> DeserializeSeed<'de> for At<'_, '_, 'de> {
     type Value = ();
 
     fn deserialize<D: Deserializer<'de>>(self, json: D) -> Result<(), D::Error> {
-        let Some(slot) = self.node.slot else {
+        if self.node.slot.is_none() {
             return json.deserialize_any(self);
-        };
+        }
         let text = <&RawValue>::deserialize(json)?.get();
-        if let Some(place) = self.slots.get_mut(slot) {
-            *place = Some(text);
-        }
-        if self.node.is_leaf() {
-            return Ok(());
-        }
-        // The value is wanted as a whole and in parts: the parts are read from the whole.
-        inside(self.node, text, self.slots).map_err(serde::de::Error::custom)
+        at(self.node, text, self.slots).map_err(serde::de::Error::custom)
     }
-}
-
-/// Reads only the parts of a value.
-fn inside<'de>(
-    node: &Node,
-    text: &'de str,
-    slots: &mut Slots<'de>,
-) -> Result<(), serde_json::Error> {
-    serde_json::Deserializer::from_str(text).deserialize_any(At { node, slots })
 }
 
 impl<'de> Visitor<'de> for At<'_, '_, 'de> {
@@ -307,7 +291,7 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
     }
 }
 
-/// Reads a picked element: the whole if it is wanted, and its parts.
+/// Reads a value from its text: the whole if it is wanted, and its parts.
 fn at<'de>(node: &Node, text: &'de str, slots: &mut Slots<'de>) -> Result<(), serde_json::Error> {
     if let Some(place) = node.slot.and_then(|slot| slots.get_mut(slot)) {
         *place = Some(text);
@@ -315,13 +299,16 @@ fn at<'de>(node: &Node, text: &'de str, slots: &mut Slots<'de>) -> Result<(), se
     if node.is_leaf() {
         Ok(())
     } else {
-        inside(node, text, slots)
+        serde_json::Deserializer::from_str(text).deserialize_any(At { node, slots })
     }
 }
 
 /// Which of the wanted elements this is. Keys come in any order, so the element is read for its key first.
 fn pick(by: &PickBy, text: &str) -> Result<Option<usize>, serde_json::Error> {
-    let Some(value) = serde_json::Deserializer::from_str(text).deserialize_any(KeyOf(&by.key))?
+    if !text.starts_with('{') {
+        return Ok(None);
+    }
+    let Some(value) = serde_json::Deserializer::from_str(text).deserialize_map(KeyOf(&by.key))?
     else {
         return Ok(None);
     };
@@ -358,29 +345,5 @@ impl<'de> Visitor<'de> for KeyOf<'_> {
             }
         }
         Ok(value)
-    }
-
-    fn visit_seq<A: SeqAccess<'de>>(self, mut seq: A) -> Result<Self::Value, A::Error> {
-        while seq.next_element::<IgnoredAny>()?.is_some() {}
-        Ok(None)
-    }
-
-    fn visit_bool<E>(self, _: bool) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-    fn visit_i64<E>(self, _: i64) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-    fn visit_u64<E>(self, _: u64) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-    fn visit_f64<E>(self, _: f64) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-    fn visit_str<E>(self, _: &str) -> Result<Self::Value, E> {
-        Ok(None)
-    }
-    fn visit_unit<E>(self) -> Result<Self::Value, E> {
-        Ok(None)
     }
 }

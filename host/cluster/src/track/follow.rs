@@ -46,7 +46,6 @@ const MAX_STATUS_BYTES: usize = 64 * 1024;
 enum Failure {
     /// The tracker cannot go on.
     Ends(TrackError),
-    /// The server refuses the request.
     Refused(TrackError),
     /// The server has forgotten the revision.
     Expired(String),

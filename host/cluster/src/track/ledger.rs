@@ -45,7 +45,6 @@ pub struct Counts {
     pub failures: u64,
     /// Captured values that were dropped for want of room.
     pub captures_dropped: u64,
-    /// For people.
     pub last_failure: Option<Arc<str>>,
     /// Pods for which the scheduler finds no node.
     pub lack_node: u64,
@@ -55,7 +54,6 @@ pub struct Counts {
 
 impl Counts {
     /// `12 pods find no node: 0/3 nodes are available: 3 Insufficient cpu`.
-    #[must_use]
     pub fn without_node(&self) -> Option<String> {
         let why = self.why_no_node.as_deref().filter(|_| self.lack_node > 0)?;
         // What follows the first sentence is about preemption.
@@ -162,7 +160,6 @@ impl Ledger {
         })
     }
 
-    #[must_use]
     pub fn counts(&self) -> &Counts {
         &self.counts
     }
@@ -172,7 +169,6 @@ impl Ledger {
     }
 
     /// In the order in which objects were first seen. A range beyond the end is cut.
-    #[must_use]
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         let end = range.end.min(self.objects.len());
         self.objects
@@ -181,10 +177,6 @@ impl Ledger {
             .iter()
             .map(Object::record)
             .collect()
-    }
-
-    pub(crate) fn all(&self) -> &[Object] {
-        &self.objects
     }
 
     /// Enters one event of a watch, read at `received_ns` after the epoch. After an error nothing is entered.
@@ -454,7 +446,6 @@ fn set(holds: &mut u64, bit: usize, value: bool, sum: &mut u64) {
     }
 }
 
-/// The text of a slot that holds a string.
 fn text<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<Cow<'a, str>> {
     let json = check::value(slots, slot)?;
     match check::plain(json) {

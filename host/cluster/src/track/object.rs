@@ -26,7 +26,6 @@ pub struct Stamp {
 
 impl Stamp {
     /// True if `received_ns` is the time of the event, and not only of learning about it.
-    #[must_use]
     pub fn exact(&self) -> bool {
         !(self.initial || self.inferred || self.resumed)
     }
@@ -50,7 +49,6 @@ impl ObjectRecord {
     /// Nanoseconds from one milestone to another; 0 if the second was reached first. `None` if a stamp is not
     /// [`Stamp::exact`], or if both events came at once, so that nothing was measured, unless the object was created in
     /// that state.
-    #[must_use]
     pub fn apart_ns(&self, from: usize, to: usize) -> Option<u64> {
         let stamp = |milestone: usize| {
             let stamp = self.stamps.get(milestone)?.as_ref()?;

@@ -4,6 +4,7 @@ use http::{Request, header};
 use kube::client::Body;
 
 use super::{error::TrackError, options::TrackOptions, spec::TrackSpec};
+use crate::api::root;
 
 /// The path of a spec's objects, and the query that selects them.
 #[derive(Clone, Debug)]
@@ -39,11 +40,7 @@ impl Collection {
                 )));
             }
         }
-        let mut path = if resource.group.is_empty() {
-            format!("/api/{}", resource.version)
-        } else {
-            format!("/apis/{}/{}", resource.group, resource.version)
-        };
+        let mut path = root(&resource.group, &resource.version);
         if let Some(namespace) = &spec.namespace {
             if !spec.namespaced {
                 return Err(fail(format!(

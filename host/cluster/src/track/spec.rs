@@ -25,7 +25,6 @@ pub struct TrackSpec {
 
 impl TrackSpec {
     /// All objects of a resource, without milestones.
-    #[must_use]
     pub fn new(name: impl Into<String>, resource: ApiResource, namespaced: bool) -> Self {
         Self {
             name: name.into(),
@@ -63,7 +62,6 @@ pub struct Check {
 }
 
 impl Check {
-    #[must_use]
     pub fn new(path: impl Into<String>, op: Op, value: impl Into<Value>) -> Self {
         Self {
             path: path.into(),
@@ -105,7 +103,6 @@ impl Op {
         Self::AtLeastField,
     ];
 
-    #[must_use]
     pub fn slug(self) -> &'static str {
         match self {
             Self::Exists => "exists",

@@ -32,7 +32,6 @@ pub struct Stamps {
 
 impl Stamps {
     /// `namespace` is empty for kinds without one, `uid` if the server gives none.
-    #[must_use]
     pub fn get(
         &self,
         resource: &Resource,
@@ -57,12 +56,10 @@ impl Stamps {
         self.stamps.lock().entry(key).or_insert(stamp);
     }
 
-    #[must_use]
     pub fn len(&self) -> usize {
         self.stamps.lock().len()
     }
 
-    #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

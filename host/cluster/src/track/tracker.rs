@@ -1,10 +1,6 @@
 //! A running tracker, as its user holds it.
 
-use std::{
-    ops::Range,
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::{ops::Range, sync::Arc, time::Instant};
 
 use kperf_load::plan::Target;
 use parking_lot::Mutex;
@@ -12,13 +8,12 @@ use tokio::{
     sync::watch,
     time::{timeout, timeout_at},
 };
-use tower::BoxError;
 
 use super::{
     error::TrackError,
     follow::Follower,
     ledger::{Counts, Ledger},
-    object::{Object, ObjectRecord, Stamp},
+    object::ObjectRecord,
     options::TrackOptions,
     request::Collection,
     shared::{Published, Shared},
@@ -26,36 +21,8 @@ use super::{
 };
 use crate::api::client::{Connections, connect};
 
-/// How a tracker reaches its cluster.
-pub enum Access {
-    /// Connections and a thread of its own, so that nothing else delays its stamps. Prefer this.
-    Target(Box<Target>),
-    /// A client that others use too. Its runtime must outlive the tracker, and reads the connections that it opened
-    /// earlier: when it is busy, stamps are late.
-    Client(kube::Client),
-}
-
-impl From<Target> for Access {
-    fn from(target: Target) -> Self {
-        Self::Target(Box::new(target))
-    }
-}
-
-impl From<kube::Client> for Access {
-    fn from(client: kube::Client) -> Self {
-        Self::Client(client)
-    }
-}
-
-impl Access {
-    fn client(self, ping: Duration) -> Result<kube::Client, BoxError> {
-        match self {
-            Self::Client(client) => Ok(client),
-            Self::Target(target) => connect(&target, Connections::Pinged(ping)),
-        }
-    }
-}
-
+/// A tracker has connections and a thread of its own, so that nothing else delays its stamps.
+///
 /// Dropping a tracker ends its watch; [`Tracker::stop`] ends it and keeps the records.
 #[derive(Debug)]
 pub struct Tracker {
@@ -70,14 +37,6 @@ pub struct Waited {
     pub counts: Counts,
 }
 
-/// Objects that never reached a milestone.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Missing {
-    pub count: u64,
-    /// Objects in the range that was asked for.
-    pub objects: Vec<ObjectRecord>,
-}
-
 /// Publishes the end of a tracker even if its thread panics.
 struct LastWords(Arc<Shared>);
 
@@ -88,10 +47,10 @@ impl Drop for LastWords {
 }
 
 impl Tracker {
-    /// Returns when all objects that exist are entered (with [`Stamp::initial`]) and the watch is open: everything that
+    /// Returns when all objects that exist are entered (with [`super::Stamp::initial`]) and the watch is open: everything that
     /// happens from now on is seen. Stamps count from `epoch`. Needs a tokio runtime with time, of any kind.
     pub async fn start(
-        access: impl Into<Access>,
+        target: Target,
         spec: &TrackSpec,
         options: &TrackOptions,
         epoch: Instant,
@@ -113,7 +72,7 @@ impl Tracker {
             stop,
         };
         tracker.spawn(
-            access.into(),
+            target,
             spec.name.clone(),
             collection,
             options.clone(),
@@ -143,7 +102,7 @@ impl Tracker {
 
     fn spawn(
         &self,
-        access: Access,
+        target: Target,
         name: String,
         collection: Collection,
         options: TrackOptions,
@@ -166,7 +125,7 @@ impl Tracker {
                 let last_words = LastWords(Arc::clone(&shared));
                 let end = runtime.block_on(async {
                     // Inside the runtime, as the client starts tasks.
-                    let client = match access.client(options.ping) {
+                    let client = match connect(&target, Connections::Pinged(options.ping)) {
                         Ok(client) => client,
                         Err(error) => return fail(&name, error.to_string()),
                     };
@@ -193,13 +152,11 @@ impl Tracker {
         Ok(())
     }
 
-    #[must_use]
     pub fn counts(&self) -> Counts {
         self.shared.published.borrow().counts.clone()
     }
 
     /// `None` while the tracker runs.
-    #[must_use]
     pub fn ended(&self) -> Option<TrackError> {
         self.shared.published.borrow().ended.clone()
     }
@@ -211,23 +168,15 @@ impl Tracker {
         at_least: u64,
         deadline: Instant,
     ) -> Result<Waited, TrackError> {
-        self.known(milestone)?;
-        self.wait_for(deadline, |counts| {
-            sum(&counts.reached, milestone) >= at_least
-        })
-        .await
-    }
-
-    /// Waits until a milestone holds for `at_least` objects at the same time.
-    pub async fn wait_now(
-        &self,
-        milestone: usize,
-        at_least: u64,
-        deadline: Instant,
-    ) -> Result<Waited, TrackError> {
-        self.known(milestone)?;
-        self.wait_for(deadline, |counts| sum(&counts.now, milestone) >= at_least)
-            .await
+        let count = self.shared.ledger.lock().milestones();
+        if milestone >= count {
+            return Err(TrackError::NoMilestone {
+                index: milestone,
+                count,
+            });
+        }
+        let is_reached = |counts: &Counts| counts.reached.get(milestone) >= Some(&at_least);
+        self.wait_for(deadline, is_reached).await
     }
 
     /// Waits until no object is left.
@@ -260,25 +209,8 @@ impl Tracker {
 
     /// In the order in which objects were first seen. A range beyond the end is cut. Take some thousands at a time,
     /// since no event is entered meanwhile.
-    #[must_use]
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         self.shared.ledger.lock().objects(range)
-    }
-
-    /// Objects that never reached a milestone: how many, and those among them that are in `range`.
-    pub fn missing(&self, milestone: usize, range: Range<usize>) -> Result<Missing, TrackError> {
-        self.known(milestone)?;
-        let ledger = self.shared.ledger.lock();
-        let mut missing = Missing::default();
-        for object in ledger.all() {
-            if stamp(object, milestone).is_none() {
-                if range.contains(&usize::try_from(missing.count).unwrap_or(usize::MAX)) {
-                    missing.objects.push(object.record());
-                }
-                missing.count += 1;
-            }
-        }
-        Ok(missing)
     }
 
     /// [`Tracker::stop`] without waiting for the end.
@@ -294,24 +226,4 @@ impl Tracker {
         // Cannot fail: the sender lives as long as this handle.
         let _ = published.wait_for(|now| now.ended.is_some()).await;
     }
-
-    fn known(&self, milestone: usize) -> Result<(), TrackError> {
-        let count = self.shared.ledger.lock().milestones();
-        if milestone < count {
-            Ok(())
-        } else {
-            Err(TrackError::NoMilestone {
-                index: milestone,
-                count,
-            })
-        }
-    }
-}
-
-fn sum(sums: &[u64], milestone: usize) -> u64 {
-    sums.get(milestone).copied().unwrap_or_default()
-}
-
-fn stamp(object: &Object, milestone: usize) -> Option<Stamp> {
-    object.stamps.get(milestone).copied().flatten()
 }

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::api::json::{items_of, text_of};
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
     pub pod: String,
@@ -24,27 +26,22 @@ impl std::fmt::Display for Trouble {
 /// Reasons to wait that are no trouble.
 const COMING_UP: &[&str] = &["ContainerCreating", "PodInitializing"];
 
-fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
-}
-
 /// `None` for a pod that is being created, runs or has succeeded.
-#[must_use]
 pub fn trouble(pod: &Value) -> Option<Trouble> {
     let status = &pod["status"];
     let of = |reason: String, message: String| {
         Some(Trouble {
-            pod: text(&pod["metadata"]["name"]),
+            pod: text_of(&pod["metadata"]["name"]),
             reason,
             message,
         })
     };
     for key in ["initContainerStatuses", "containerStatuses"] {
-        for container in status[key].as_array().into_iter().flatten() {
+        for container in items_of(&status[key]) {
             let waiting = &container["state"]["waiting"];
-            let reason = text(&waiting["reason"]);
+            let reason = text_of(&waiting["reason"]);
             if !reason.is_empty() && !COMING_UP.contains(&reason.as_str()) {
-                let mut message = text(&waiting["message"]);
+                let mut message = text_of(&waiting["message"]);
                 let last = &container["lastState"]["terminated"];
                 if last.is_object() {
                     message = format!("{}; {message}", ended(last));
@@ -56,30 +53,28 @@ pub fn trouble(pod: &Value) -> Option<Trouble> {
                 .as_i64()
                 .is_some_and(|code| code != 0)
             {
-                return of(text(&terminated["reason"]), ended(terminated));
+                return of(text_of(&terminated["reason"]), ended(terminated));
             }
         }
     }
     if status["phase"] == "Failed" {
-        let reason = text(&status["reason"]);
-        let reason = if reason.is_empty() {
-            "Failed".to_owned()
-        } else {
-            reason
-        };
-        return of(reason, text(&status["message"]));
+        let reason = status["reason"].as_str().filter(|text| !text.is_empty());
+        let reason = reason.unwrap_or("Failed").to_owned();
+        return of(reason, text_of(&status["message"]));
     }
-    status["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten()
+    items_of(&status["conditions"])
         .find(|condition| condition["type"] == "PodScheduled" && condition["status"] == "False")
-        .and_then(|condition| of(text(&condition["reason"]), text(&condition["message"])))
+        .and_then(|condition| {
+            of(
+                text_of(&condition["reason"]),
+                text_of(&condition["message"]),
+            )
+        })
 }
 
 fn ended(terminated: &Value) -> String {
     let mut said = format!("it ended with exit code {}", terminated["exitCode"]);
-    let message = text(&terminated["message"]);
+    let message = text_of(&terminated["message"]);
     if !message.is_empty() {
         said.push_str(&format!(": {}", message.trim_end()));
     }

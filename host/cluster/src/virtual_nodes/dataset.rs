@@ -30,7 +30,6 @@ pub struct DataSpec {
     /// Created if there is none.
     pub namespace: String,
     pub name: String,
-    /// Number of objects.
     pub total: u64,
     /// Payload of each object, bytes; DaemonSets have none.
     pub size: u64,
@@ -48,7 +47,6 @@ pub struct DataSpec {
 
 impl DataSpec {
     /// With kperf's defaults.
-    #[must_use]
     pub fn new(kind: DataKind, name: impl Into<String>) -> Self {
         Self {
             kind,

@@ -156,11 +156,11 @@ async fn stopped_keeps_its_records() {
         tracker.wait(READY, 2, soon()).await,
         Err(TrackError::Stopped)
     );
-    let missing = tracker.missing(READY, 0..10).unwrap();
-    let names: Vec<_> = missing.objects.iter().map(|o| o.name.as_str()).collect();
-    assert_eq!((missing.count, names), (2, vec!["b", "c"]));
-    let rest = tracker.missing(READY, 1..2).unwrap();
-    assert_eq!((rest.count, rest.objects[0].name.as_str()), (2, "c"));
+    let objects = tracker.objects(0..10);
+    let unready = objects.iter().filter(|one| one.stamps[READY].is_none());
+    let names: Vec<_> = unready.map(|one| one.name.as_str()).collect();
+    assert_eq!(names, ["b", "c"]);
+    assert_eq!(tracker.objects(2..3)[0].name, "c");
 }
 
 #[tokio::test]

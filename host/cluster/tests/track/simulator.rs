@@ -10,7 +10,7 @@ use kperf_cluster::{
     TargetSource,
     api::Cluster,
     resolve,
-    track::{Access, Check, Op, TrackOptions, Tracker},
+    track::{Check, Op, TrackOptions, Tracker},
 };
 use kperf_sim::{Sim, SimConfig};
 use kube::core::{ApiResource, GroupVersionKind};
@@ -117,8 +117,9 @@ async fn every_step_is_counted() {
     assert_eq!(counts.now, [20, 10, 31]);
     assert_eq!((counts.seen, counts.alive, counts.events), (51, 20, 121));
     assert_eq!((counts.failures, counts.relists, counts.garbage), (0, 0, 0));
-    assert_eq!(tracker.missing(READY, 0..0).unwrap().count, 11);
     let objects = tracker.objects(0..100);
+    let unready = objects.iter().filter(|one| one.stamps[READY].is_none());
+    assert_eq!(unready.count(), 11);
     let apart = objects.iter().filter_map(|one| one.apart_ns(SEEN, READY));
     assert!(apart.clone().count() > 0);
     assert!(apart.clone().all(|ns| ns > 0));
@@ -130,7 +131,8 @@ async fn every_step_is_counted() {
         ("t-0", Some("\"ready\""))
     );
     assert!(first.stamps[SEEN].unwrap().api_unix_us.is_some());
-    assert!(tracker.wait_now(READY, 10, soon()).await.unwrap().reached);
+    let waited = tracker.wait_for(soon(), |counts| counts.now[READY] >= 10);
+    assert!(waited.await.unwrap().reached);
     for i in 30..49 {
         writer.delete(&format!("{PATH}/t-{i}")).await;
     }
@@ -253,26 +255,23 @@ fn a_runtime_of_one_thread_is_enough() {
     runtime.block_on(async {
         let mut spec = configmaps();
         spec.namespace = None;
-        let client = kube::Client::try_from(kube::Config::new(sim.url().parse().unwrap())).unwrap();
-        for access in [Access::Client(client), target(&sim.url()).into()] {
-            let tracker = Tracker::start(access, &spec, &quick(), Instant::now())
-                .await
-                .unwrap();
-            let before = tracker.counts().seen;
-            let made = Writer::new(&sim)
-                .create(PATH, &json!({"metadata": {"generateName": "t-"}}))
-                .await;
-            let waited = tracker
-                .wait_for(soon(), |c| c.seen == before + 1)
-                .await
-                .unwrap();
-            assert!(waited.reached);
-            let all = tracker.objects(0..1000);
-            assert_eq!(
-                all.last().unwrap().name,
-                made["metadata"]["name"].as_str().unwrap()
-            );
-        }
+        let tracker = Tracker::start(target(&sim.url()), &spec, &quick(), Instant::now())
+            .await
+            .unwrap();
+        let before = tracker.counts().seen;
+        let made = Writer::new(&sim)
+            .create(PATH, &json!({"metadata": {"generateName": "t-"}}))
+            .await;
+        let waited = tracker
+            .wait_for(soon(), |c| c.seen == before + 1)
+            .await
+            .unwrap();
+        assert!(waited.reached);
+        let all = tracker.objects(0..1000);
+        assert_eq!(
+            all.last().unwrap().name,
+            made["metadata"]["name"].as_str().unwrap()
+        );
     });
 }
 

@@ -14,7 +14,6 @@ pub enum Asked<'a> {
 impl<'a> Asked<'a> {
     /// Reads a method and a path with its query. Whatever clients and servers may read differently (escapes, empty or
     /// dotted segments, the old `watch` and `proxy` prefixes, fragments, `watch` given twice) is [`Asked::Other`].
-    #[must_use]
     pub fn of(method: &str, path_and_query: &'a str) -> Self {
         // Clients cut off a fragment before they send the path.
         if path_and_query.contains('#') {

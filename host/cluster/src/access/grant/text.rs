@@ -3,7 +3,7 @@
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
 use super::{Grant, Verb};
-use crate::api::is_namespace;
+use crate::api::{is_namespace, is_word};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -85,11 +85,7 @@ fn verb(text: &str) -> Result<Verb, String> {
 }
 
 fn word(text: &str) -> Result<(), String> {
-    let is_word = !text.is_empty()
-        && text
-            .bytes()
-            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-');
-    if is_word {
+    if is_word(text) {
         Ok(())
     } else {
         Err(format!(
@@ -114,7 +110,6 @@ impl From<Grant> for String {
 
 impl Grant {
     /// For example `list and watch nodes in the whole cluster`.
-    #[must_use]
     pub fn in_words(&self) -> String {
         let verbs: Vec<&str> = self.verbs.iter().map(|verb| verb.as_str()).collect();
         let verbs = match verbs.as_slice() {
@@ -145,16 +140,9 @@ impl Grant {
 /// Has only lower-case letters, digits and `*,:/.@-`, so that a quoted grant is safe in a shell.
 impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.verbs.is_empty() {
-            f.write_str("*")?;
-        }
-        for (i, verb) in self.verbs.iter().enumerate() {
-            if i > 0 {
-                f.write_str(",")?;
-            }
-            f.write_str(verb.as_str())?;
-        }
-        write!(f, ":{}", self.resource)?;
+        let verbs: Vec<&str> = self.verbs.iter().map(|verb| verb.as_str()).collect();
+        let all = if verbs.is_empty() { "*" } else { "" };
+        write!(f, "{all}{}:{}", verbs.join(","), self.resource)?;
         if !self.subresource.is_empty() {
             write!(f, "/{}", self.subresource)?;
         }

@@ -73,30 +73,22 @@ impl Record {
                 series.response_time.record(ns(intended));
                 series.service_time.record(ns(performed.sent));
             }
-            Err(failure) => {
-                series.failed += 1;
-                let class = bounded_class(&series.errors, &failure.class);
-                *series.errors.entry(class).or_default() += 1;
-                self.message(failure);
-            }
+            Err(failure) => self.failed(&performed.series, failure),
         }
         self.last_answer = self.last_answer.max(Some(performed.answered));
     }
 
     /// Counted in a series of its own, since the request is not known.
     pub(super) fn unsent(&mut self, failure: &ApiFailure) {
-        const NAME: &str = "not sent";
-        let series = self
-            .series
-            .entry(NAME.to_owned())
-            .or_insert_with(|| Series::empty(NAME));
+        self.failed("not sent", failure);
+    }
+
+    fn failed(&mut self, name: &str, failure: &ApiFailure) {
+        let series = self.series.entry(name.to_owned());
+        let series = series.or_insert_with(|| Series::empty(name));
         series.failed += 1;
         let class = bounded_class(&series.errors, &failure.class);
         *series.errors.entry(class).or_default() += 1;
-        self.message(failure);
-    }
-
-    fn message(&mut self, failure: &ApiFailure) {
         if self.messages.len() >= MAX_CLASSES && !self.messages.contains_key(&failure.class) {
             return;
         }

@@ -2,6 +2,8 @@
 
 use serde_json::Value;
 
+use crate::api::json::{items_of, text_of};
+
 #[derive(Clone, Debug)]
 pub(super) struct Found {
     pub(super) namespace: String,
@@ -14,7 +16,7 @@ pub(super) struct Found {
 
 impl Found {
     pub(super) fn new(metadata: &Value) -> Self {
-        let text = |key: &str| metadata[key].as_str().unwrap_or_default().to_owned();
+        let text = |key: &str| text_of(&metadata[key]);
         Self {
             namespace: text("namespace"),
             name: text("name"),
@@ -23,22 +25,10 @@ impl Found {
             holding: holding(metadata),
         }
     }
-
-    /// `NAMESPACE/NAME`, or `NAME` for kinds without namespaces.
-    pub(super) fn place(&self) -> String {
-        if self.namespace.is_empty() {
-            self.name.clone()
-        } else {
-            format!("{}/{}", self.namespace, self.name)
-        }
-    }
 }
 
 fn holding(metadata: &Value) -> String {
-    let finalizers: Vec<&str> = metadata["finalizers"]
-        .as_array()
-        .into_iter()
-        .flatten()
+    let finalizers: Vec<&str> = items_of(&metadata["finalizers"])
         .filter_map(Value::as_str)
         .collect();
     match (
@@ -54,10 +44,7 @@ fn holding(metadata: &Value) -> String {
 
 /// Why a namespace is still there: what its conditions say of its content, else its own finalizers.
 pub(crate) fn what_holds(namespace: &Value) -> String {
-    let said: Vec<&str> = namespace["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten()
+    let said: Vec<&str> = items_of(&namespace["status"]["conditions"])
         .filter(|condition| condition["status"] == "True")
         .filter_map(|condition| condition["message"].as_str())
         .collect();

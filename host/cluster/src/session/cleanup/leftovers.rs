@@ -27,10 +27,7 @@ pub struct FoundRun {
 /// Oldest first.
 pub async fn runs(cluster: &Cluster) -> Result<Vec<FoundRun>, ApiFailure> {
     let namespaces = cluster.kind("v1", "Namespace").await?;
-    let scope = Scope {
-        label_selector: RUN_LABEL.to_owned(),
-        ..Scope::default()
-    };
+    let scope = Scope::default().labels(RUN_LABEL);
     let mut by_run: BTreeMap<RunId, FoundRun> = BTreeMap::new();
     for metadata in cluster.metadata(&namespaces, &scope).await? {
         let label = metadata["labels"][RUN_LABEL].as_str();
@@ -71,10 +68,7 @@ pub async fn started_groups(
 ) -> Result<Vec<StartedGroup>, ApiFailure> {
     let session = Session::upkeep(cluster.clone(), Stop::new());
     let of_outer = outer.map_or_else(String::new, |outer| format!("={}", outer.as_str()));
-    let scope = Scope {
-        label_selector: format!("{OUTER_RUN_LABEL}{of_outer},{RUN_LABEL}"),
-        ..Scope::default()
-    };
+    let scope = Scope::default().labels(format!("{OUTER_RUN_LABEL}{of_outer},{RUN_LABEL}"));
     let mut found = Vec::new();
     let jobs = session.resource("batch/v1", "Job").await?;
     session
@@ -98,16 +92,13 @@ pub async fn started_groups(
         .map(|group: &StartedGroup| group.namespace.clone())
         .collect();
     for place in places {
-        let counts = match session.get("v1", "Namespace", "", &place).await {
-            Ok(namespace) => check_no_run_owns(&namespace).is_ok(),
-            // Deleted since the Jobs were listed, and its groups with it.
-            Err(failure) if failure.code == Code::NotFound => false,
-            Err(failure) => {
-                let message = format!("cannot see whose namespace {place} is: {failure}");
-                return Err(ApiFailure::own(Code::Failed, message));
-            }
-        };
-        if !counts {
+        let namespace = session.find("v1", "Namespace", "", &place).await;
+        let namespace = namespace.map_err(|failure| {
+            let message = format!("cannot see whose namespace {place} is: {failure}");
+            ApiFailure::own(Code::Failed, message)
+        })?;
+        // A namespace may have been deleted since the Jobs were listed, and its groups with it.
+        if namespace.is_none_or(|namespace| check_no_run_owns(&namespace).is_err()) {
             found.retain(|group| group.namespace != place);
         }
     }

@@ -8,7 +8,7 @@ use tokio::{task::JoinSet, time::Instant};
 use super::{RunObjects, found::Found};
 use crate::{
     access::run::RunId,
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Pages, Resource, Scope},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Pages, Resource, Scope, json::full_name},
 };
 
 /// No object has this label, so that its absence selects all objects.
@@ -160,11 +160,7 @@ impl Looker {
     }
 
     fn labelled_in(&self, namespace: &str) -> Scope {
-        Scope {
-            namespace: namespace.to_owned(),
-            label_selector: self.run.selector(),
-            ..Scope::default()
-        }
+        Scope::namespace(namespace).labels(self.run.selector())
     }
 
     /// Checks the label again, although the server selected by it: no other object must ever be deleted.
@@ -178,7 +174,7 @@ impl Looker {
             all.ours.push(found);
         } else if metadata["ownerReferences"].is_null() {
             // An object with an owner may have the owner's labels, and is deleted with it.
-            all.others.insert(found.place());
+            all.others.insert(full_name(&found.namespace, &found.name));
         }
     }
 
@@ -260,11 +256,7 @@ async fn hurry_pods(cluster: &Cluster, namespace: &str, until: Instant) {
         namespaced: true,
         ..Resource::default()
     };
-    let all = Scope {
-        namespace: namespace.to_owned(),
-        label_selector: format!("!{NOBODYS_LABEL}"),
-        ..Scope::default()
-    };
+    let all = Scope::namespace(namespace).labels(format!("!{NOBODYS_LABEL}"));
     let options = options(&pods);
     let call = cluster.delete_collection(&pods, &all, &options);
     let until = until.min(Instant::now() + HURRY);

@@ -29,7 +29,6 @@ const MAX_NAMED: usize = 100;
 const ERRORS_KEPT: usize = 20;
 const NAMED_IN_NOTE: usize = 5;
 
-/// What is known of a kind.
 #[derive(Debug, Default)]
 struct State {
     /// Namespaces and names.

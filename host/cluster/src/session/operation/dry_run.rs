@@ -16,7 +16,11 @@ use serde_json::Value;
 use super::Ready;
 use crate::{
     access::{grant::Verb, run::changed_host_label},
-    api::{ApiFailure, Code, transport},
+    api::{
+        ApiFailure, Code,
+        json::{full_name, items_of},
+        transport,
+    },
     session::Session,
 };
 
@@ -31,7 +35,8 @@ impl Session {
         if after["kind"] != ready.resource.kind.as_str() {
             return Ok(ready);
         }
-        let object = described(&ready);
+        let object = full_name(&ready.namespace, &ready.name);
+        let object = format!("{} {object}", ready.resource);
         if let Some(label) = changed_host_label(before, &after) {
             return Err(ApiFailure::own(
                 Code::Denied,
@@ -74,26 +79,10 @@ impl Session {
     }
 }
 
-/// `configmaps default/x`.
-fn described(ready: &Ready) -> String {
-    if ready.namespace.is_empty() {
-        format!("{} {}", ready.resource, ready.name)
-    } else {
-        format!("{} {}/{}", ready.resource, ready.namespace, ready.name)
-    }
-}
-
 fn has_new_owner(before: &Value, after: &Value) -> bool {
-    let owners = |object: &Value| -> Vec<Value> {
-        let owners = object["metadata"]["ownerReferences"].as_array();
-        owners
-            .into_iter()
-            .flatten()
-            .map(|owner| owner["uid"].clone())
-            .collect()
-    };
-    let known = owners(before);
-    owners(after).iter().any(|owner| !known.contains(owner))
+    let known = &before["metadata"]["ownerReferences"];
+    items_of(&after["metadata"]["ownerReferences"])
+        .any(|owner| items_of(known).all(|known| known["uid"] != owner["uid"]))
 }
 
 #[cfg(test)]

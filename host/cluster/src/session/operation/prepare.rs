@@ -6,11 +6,7 @@ use serde_json::Value;
 
 use super::{Change, Operation, Ready};
 use crate::{
-    access::{
-        grant::{Request, Verb},
-        guarded,
-        run::carry_host_labels,
-    },
+    access::{grant::Verb, guarded, run::carry_host_labels},
     api::{
         ApiFailure, Code, DeleteOptions, Manifest, PatchType, Prepared, Resource, retry::Repeatable,
     },
@@ -46,24 +42,6 @@ impl Session {
         }
     }
 
-    pub(super) fn allow(
-        &self,
-        verb: Verb,
-        resource: &Resource,
-        subresource: &str,
-        namespace: &str,
-        name: &str,
-    ) -> Result<(), ApiFailure> {
-        self.decide(&Request {
-            verb,
-            group: &resource.group,
-            resource: &resource.plural,
-            subresource,
-            namespace: Some(namespace),
-            name: Some(name),
-        })
-    }
-
     async fn prepare_create(
         &self,
         resource: Arc<Resource>,
@@ -71,7 +49,7 @@ impl Session {
     ) -> Result<Ready, ApiFailure> {
         let (namespace, name) = (&manifest.namespace, &manifest.name);
         self.allow(Verb::Create, &resource, "", namespace, name)?;
-        if !self.is_upkeep() {
+        if !self.is_upkeep {
             self.run().label(&mut manifest.value);
             if resource.is("", "namespaces") {
                 self.set_level(&mut manifest.value).await?;
@@ -93,7 +71,7 @@ impl Session {
         resource: &Resource,
         manifest: &mut Manifest,
     ) -> Result<Option<Value>, ApiFailure> {
-        if self.is_upkeep() {
+        if self.is_upkeep {
             return Ok(None);
         }
         if self.owns_namespace(&manifest.namespace) {
@@ -206,7 +184,7 @@ impl Session {
             ready.resource.is("", "namespaces")
                 || guarded::found_in(ready.prepared.body()).is_some()
         };
-        if self.is_upkeep() || self.owns_namespace(&ready.namespace) || !may_touch() {
+        if self.is_upkeep || self.owns_namespace(&ready.namespace) || !may_touch() {
             return Ok(ready);
         }
         let before = match before {
@@ -235,13 +213,8 @@ impl Session {
             ..DeleteOptions::parse(&operation.body)?
         };
         let prepared = Prepared::delete(&resource, namespace, name, &options)?;
-        Ok(Ready::new(
-            prepared,
-            resource,
-            namespace,
-            name,
-            Change::Delete,
-        ))
+        let ready = Ready::new(prepared, resource, namespace, name, Change::Delete);
+        Ok(ready)
     }
 
     fn prepare_get(
@@ -253,17 +226,6 @@ impl Session {
         self.allow(Verb::Get, &resource, "", namespace, name)?;
         let prepared = Prepared::get(&resource, namespace, name)?;
         Ok(Ready::new(prepared, resource, namespace, name, Change::Get))
-    }
-
-    /// The object as it is now, whether or not the run may read it.
-    async fn stored(
-        &self,
-        resource: &Resource,
-        namespace: &str,
-        name: &str,
-    ) -> Result<Value, ApiFailure> {
-        self.retried(|| self.cluster().get(resource, namespace, name))
-            .await
     }
 }
 

@@ -888,15 +888,10 @@ async fn the_service_account_of_a_pod() {
 }
 
 fn flags(url: &str) -> TargetSource {
-    TargetSource::Server {
+    TargetSource::Server(crate::ServerFlags {
         url: url.into(),
-        token: None,
-        token_file: None,
-        ca_file: None,
-        client_certificate: None,
-        client_key: None,
-        insecure_skip_tls_verify: false,
-    }
+        ..Default::default()
+    })
 }
 
 #[tokio::test]
@@ -908,7 +903,7 @@ async fn a_server_given_by_flags() {
         home.file("cert.pem", &certificate),
         home.file("key.pem", &key),
     );
-    let source = TargetSource::Server {
+    let source = TargetSource::Server(crate::ServerFlags {
         url: "localhost:6443".into(),
         token: Some(SECRET.into()),
         token_file: None,
@@ -916,7 +911,7 @@ async fn a_server_given_by_flags() {
         client_certificate: Some(files.1.clone()),
         client_key: Some(files.2),
         insecure_skip_tls_verify: false,
-    };
+    });
     let resolved = home.resolve(&source).await.unwrap();
     assert_eq!(resolved.target.url(), "https://localhost:6443");
     assert_eq!(
@@ -933,61 +928,37 @@ async fn a_server_given_by_flags() {
             .has_certs()
     );
 
-    let change = |change: &dyn Fn(&mut TargetSource)| {
-        let mut source = flags("https://192.0.2.1");
-        change(&mut source);
-        source
+    let change = |change: &dyn Fn(&mut crate::ServerFlags)| {
+        let mut flags = crate::ServerFlags {
+            url: "https://192.0.2.1".into(),
+            ..Default::default()
+        };
+        change(&mut flags);
+        TargetSource::Server(flags)
     };
     for (source, expected) in [
         (
-            change(&|source| {
-                if let TargetSource::Server {
-                    token, token_file, ..
-                } = source
-                {
-                    (*token, *token_file) = (Some(SECRET.into()), Some("x".into()));
-                }
+            change(&|flags| {
+                (flags.token, flags.token_file) = (Some(SECRET.into()), Some("x".into()))
             }),
             "--token: cannot be given together",
         ),
         (
-            change(&|source| {
-                if let TargetSource::Server {
-                    ca_file,
-                    insecure_skip_tls_verify,
-                    ..
-                } = source
-                {
-                    (*ca_file, *insecure_skip_tls_verify) = (Some("x".into()), true);
-                }
+            change(&|flags| {
+                (flags.ca_file, flags.insecure_skip_tls_verify) = (Some("x".into()), true)
             }),
             "--insecure-skip-tls-verify: cannot",
         ),
         (
-            change(&|source| {
-                if let TargetSource::Server { token, .. } = source {
-                    *token = Some("  ".into());
-                }
-            }),
+            change(&|flags| flags.token = Some("  ".into())),
             "--token: is empty",
         ),
         (
-            change(&|source| {
-                if let TargetSource::Server {
-                    client_certificate, ..
-                } = source
-                {
-                    *client_certificate = Some(files.1.clone());
-                }
-            }),
+            change(&|flags| flags.client_certificate = Some(files.1.clone())),
             "client-key: is missing",
         ),
         (
-            change(&|source| {
-                if let TargetSource::Server { ca_file, .. } = source {
-                    *ca_file = Some("/nowhere".into());
-                }
-            }),
+            change(&|flags| flags.ca_file = Some("/nowhere".into())),
             "--ca-file: cannot read /nowhere",
         ),
         (

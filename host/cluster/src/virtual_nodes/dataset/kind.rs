@@ -23,7 +23,6 @@ impl DataKind {
         Self::Event,
     ];
 
-    #[must_use]
     pub fn kind(self) -> &'static str {
         match self {
             Self::ConfigMap => "ConfigMap",
@@ -34,7 +33,6 @@ impl DataKind {
         }
     }
 
-    #[must_use]
     pub fn api_version(self) -> &'static str {
         match self {
             Self::DaemonSet => "apps/v1",
@@ -42,7 +40,6 @@ impl DataKind {
         }
     }
 
-    #[must_use]
     pub fn plural(self) -> &'static str {
         match self {
             Self::ConfigMap => "configmaps",

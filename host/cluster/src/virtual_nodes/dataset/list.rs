@@ -10,10 +10,7 @@ use super::{
     object::payload_bytes,
     work::{DataError, each_member},
 };
-use crate::{
-    api::{Cluster, Code},
-    session::Session,
-};
+use crate::{api::Cluster, session::Session};
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -24,7 +21,6 @@ pub struct DataSet {
     pub size: u64,
     /// Objects of one group, as far as labels tell.
     pub group_size: u64,
-    /// Number of objects.
     pub total: u64,
 }
 
@@ -76,15 +72,10 @@ pub async fn list(
     for (name, counted) in sets {
         let total = counted.indices.len() as u64;
         let first = counted.first.map(|(_, name)| name).unwrap_or_default();
-        let size = match session
-            .get(kind.api_version(), kind.kind(), namespace, &first)
-            .await
-        {
-            Ok(object) => payload_bytes(kind, &object),
-            // The object was deleted meanwhile.
-            Err(failure) if failure.code == Code::NotFound => 0,
-            Err(failure) => return Err(DataError::api(&what)(failure)),
-        };
+        let object = session.find(kind.api_version(), kind.kind(), namespace, &first);
+        // The object may have been deleted meanwhile.
+        let object = object.await.map_err(DataError::api(&what))?;
+        let size = object.map_or(0, |object| payload_bytes(kind, &object));
         found.push(DataSet {
             name,
             namespace: namespace.to_owned(),

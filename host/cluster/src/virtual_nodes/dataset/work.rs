@@ -9,7 +9,7 @@ use crate::{
     api::{ApiFailure, Cluster, Code, DeleteOptions, Scope},
     session::{
         Session,
-        bulk::{self, BulkOptions, BulkOutcome},
+        bulk::{self, BulkOptions},
         operation::{Change, Operation},
     },
 };
@@ -90,16 +90,6 @@ pub async fn add(
     Err(DataError::api(what)(failure))
 }
 
-fn finished(outcome: BulkOutcome, what: &str) -> Result<u64, DataError> {
-    match outcome.error {
-        Some(failure) => Err(DataError::api(format!(
-            "{what}: {} are done, then",
-            outcome.succeeded
-        ))(failure)),
-        None => Ok(outcome.succeeded),
-    }
-}
-
 /// Returns how many objects the set had. `progress` gets how many are gone and how many there were. Needs a tokio
 /// runtime.
 #[allow(clippy::too_many_arguments, reason = "whose, where, which, how fast")]
@@ -134,21 +124,18 @@ pub async fn delete(
         scheduled: false,
         stop_on_failure: true,
     };
-    let operations = members.into_iter().map(|member| Operation {
-        change: Change::Delete,
-        api_version: kind.api_version().to_owned(),
-        kind: kind.kind().to_owned(),
-        namespace: namespace.to_owned(),
-        name: member,
-        subresource: String::new(),
-        body: String::new(),
+    let operations = members.into_iter().map(|member| {
+        let (api_version, kind) = (kind.api_version(), kind.kind());
+        Operation::of_object(Change::Delete, api_version, kind, namespace, &member)
     });
     let outcome = bulk::perform_each(&session, &options, operations, &|done, _| {
         progress(done, total);
     })
     .await
     .map_err(DataError::api(&what))?;
-    finished(outcome, &what)
+    let done = outcome.succeeded;
+    let failed = DataError::api(format!("{what}: {done} are done, then"));
+    outcome.error.map(failed).map_or(Ok(done), Err)
 }
 
 /// Gives `look` set, index and `metadata` of each object that belongs to a set.
@@ -159,10 +146,7 @@ pub(super) async fn each_member(
     mut look: impl FnMut(&str, u64, &serde_json::Value),
 ) -> Result<(), ApiFailure> {
     let resource = session.resource(kind.api_version(), kind.kind()).await?;
-    let scope = Scope {
-        namespace: namespace.to_owned(),
-        ..Scope::default()
-    };
+    let scope = Scope::namespace(namespace);
     session
         .for_each_metadata(&resource, &scope, |metadata| {
             let name = metadata["name"].as_str().unwrap_or_default();
@@ -200,10 +184,7 @@ async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataErr
 /// Deletes a namespace that holds only what every namespace has, even after the user has stopped the command. Returns
 /// false if there are other objects in it.
 async fn remove_if_empty(cluster: &Cluster, name: &str) -> Result<bool, ApiFailure> {
-    let here = Scope {
-        namespace: name.to_owned(),
-        ..Scope::default()
-    };
+    let here = Scope::namespace(name);
     for resource in cluster.resources().await? {
         if !resource.namespaced || !resource.can("list") {
             continue;

@@ -21,7 +21,7 @@ use super::{
     spec::PoolSpec,
 };
 use crate::{
-    api::{ApiFailure, Cluster, Code, Resource, Scope},
+    api::{ApiFailure, Cluster, Code, Resource, Scope, json},
     session::{
         Session,
         bulk::{self, BulkOptions},
@@ -113,9 +113,7 @@ impl<'a> Adding<'a> {
         // and until the deadline, since the cloud may go on.
         loop {
             let seen = self.look().await?;
-            let missing: Vec<u32> = (0..self.spec.nodes)
-                .filter(|index| !seen.present.contains(&self.spec.node(*index)))
-                .collect();
+            let missing = self.missing(0..self.spec.nodes, &seen);
             created = created.max(self.spec.nodes.saturating_sub(count(found)));
             if !missing.is_empty() {
                 if std::mem::replace(&mut is_again, true) {
@@ -155,11 +153,7 @@ impl<'a> Adding<'a> {
         let at_large =
             CLUSTER_WIDE.map(|(api_version, kind)| (api_version, kind, "", wide.as_str()));
         for (api_version, kind, namespace, name) in here.into_iter().chain(at_large) {
-            let what = if namespace.is_empty() {
-                format!("{kind} {name}")
-            } else {
-                format!("{kind} {namespace}/{name}")
-            };
+            let what = format!("{kind} {}", json::full_name(namespace, name));
             let object = match session.get(api_version, kind, namespace, name).await {
                 Err(failure) if failure.code == Code::NotFound || is_unserved(&failure) => continue,
                 object => object.map_err(|failure| self.failed(&what, failure))?,
@@ -251,11 +245,7 @@ impl<'a> Adding<'a> {
             if seen.ready >= count(firsts.len()) || self.do_controllers_run().await? {
                 return Ok(());
             }
-            let missing: Vec<u32> = firsts
-                .iter()
-                .copied()
-                .filter(|index| !seen.present.contains(&self.spec.node(*index)))
-                .collect();
+            let missing = self.missing(firsts.iter().copied(), &seen);
             if missing.is_empty() || is_again {
                 self.pause(&seen).await?;
             }
@@ -264,6 +254,11 @@ impl<'a> Adding<'a> {
                 self.create(&missing, &seen).await?;
             }
         }
+    }
+
+    fn missing(&self, indices: impl Iterator<Item = u32>, seen: &Seen) -> Vec<u32> {
+        let is_missing = |index: &u32| !seen.present.contains(&self.spec.node(*index));
+        indices.filter(is_missing).collect()
     }
 
     async fn do_controllers_run(&self) -> Result<bool, PoolError> {
@@ -307,10 +302,7 @@ impl<'a> Adding<'a> {
     }
 
     async fn look(&self) -> Result<Seen, PoolError> {
-        let scope = Scope {
-            label_selector: nodes_of(&self.spec.name),
-            ..Scope::default()
-        };
+        let scope = Scope::default().labels(nodes_of(&self.spec.name));
         let mut seen = Seen::default();
         let resource = self.nodes().await?;
         self.session
@@ -323,7 +315,7 @@ impl<'a> Adding<'a> {
                     return;
                 }
                 if seen.present.insert(name.to_owned()) {
-                    seen.ready += u32::from(node::is_ready(object));
+                    seen.ready += u32::from(json::is_node_ready(object));
                 }
             })
             .await
@@ -395,11 +387,7 @@ impl<'a> Adding<'a> {
 
     /// For messages about nodes that do not get ready.
     async fn what_controllers_say(&self) -> String {
-        let scope = Scope {
-            namespace: NAMESPACE.to_owned(),
-            label_selector: super::names::ours_of(&self.spec.name),
-            ..Scope::default()
-        };
+        let scope = Scope::namespace(NAMESPACE).labels(super::names::ours_of(&self.spec.name));
         let pods = match self.session.list("v1", "Pod", &scope).await {
             Ok(pods) => pods,
             Err(failure) => return format!("its controllers cannot be looked at: {failure}"),

@@ -19,7 +19,6 @@ use crate::api::restricted::restrict;
 /// Port for health checks and for what kubelets serve.
 const PORT: u16 = 10247;
 const CONFIG_FILE: &str = "kwok-config.yaml";
-/// The pool's spec, in its ConfigMap.
 const SPEC_FILE: &str = "nodepool.json";
 const STAGES: &str = include_str!("stages.yaml");
 /// KWOK's default parallelism of four is for a few nodes.
@@ -69,7 +68,6 @@ pub(super) fn record(spec: &PoolSpec) -> Result<Value, PoolError> {
     }))
 }
 
-/// The spec in a pool's ConfigMap.
 pub(super) fn recorded(config_map: &Value) -> Option<PoolSpec> {
     serde_json::from_str(config_map["data"][SPEC_FILE].as_str()?).ok()
 }

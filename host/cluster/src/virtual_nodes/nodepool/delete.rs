@@ -18,8 +18,8 @@ use super::{
     controller::recorded,
     error::PoolError,
     names::{
-        CLUSTER_WIDE, MAX_NODES, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, cluster_wide,
-        is_node_of, is_of, is_unserved, nodes_of, ours_of,
+        CLUSTER_WIDE, MAX_NODES, NAMESPACE, POOL_LABEL, cluster_wide, is_node_of, is_of, is_ours,
+        is_unserved, nodes_of, ours_of,
     },
     shared,
     spec::check_name,
@@ -94,38 +94,27 @@ impl Deleting<'_> {
         })
     }
 
-    /// Names of the nodes in the pool's record.
     async fn recorded_names(&self) -> Result<HashSet<String>, PoolError> {
-        let record = self
-            .session
-            .get("v1", "ConfigMap", NAMESPACE, self.name)
-            .await;
-        match record {
-            Ok(record) if record["metadata"]["labels"][OWNER_LABEL] == OWNER => {
-                Ok(recorded(&record).map_or_else(HashSet::new, |spec| {
-                    (0..spec.nodes.min(MAX_NODES))
-                        .map(|index| format!("{}-{index}", self.name))
-                        .collect()
-                }))
-            }
-            Ok(_) => Err(self.foreign(format!("ConfigMap {NAMESPACE}/{}", self.name))),
-            Err(failure) if failure.code == Code::NotFound => Ok(HashSet::new()),
-            Err(failure) => Err(self.failed("reading the record", failure)),
+        let record = self.session.find("v1", "ConfigMap", NAMESPACE, self.name);
+        let failed = |failure| self.failed("reading the record", failure);
+        let Some(record) = record.await.map_err(failed)? else {
+            return Ok(HashSet::new());
+        };
+        if !is_ours(&record) {
+            return Err(self.foreign(format!("ConfigMap {NAMESPACE}/{}", self.name)));
         }
+        let nodes = recorded(&record).map_or(0, |spec| spec.nodes.min(MAX_NODES));
+        Ok((0..nodes)
+            .map(|index| format!("{}-{index}", self.name))
+            .collect())
     }
 
     /// Deletes the nodes, and adds their names to `names`. Fails if kperf made any of them.
     async fn delete_nodes(&self, names: &mut HashSet<String>) -> Result<u64, PoolError> {
         let what = "deleting nodes";
         let resource = self.resource("v1", "Node").await?;
-        let all = Scope {
-            label_selector: format!("{POOL_LABEL}={}", self.name),
-            ..Scope::default()
-        };
-        let ours = Scope {
-            label_selector: nodes_of(self.name),
-            ..Scope::default()
-        };
+        let all = Scope::default().labels(format!("{POOL_LABEL}={}", self.name));
+        let ours = Scope::default().labels(nodes_of(self.name));
         let mut seen = HashSet::new();
         loop {
             let mut left = 0_u64;
@@ -180,10 +169,7 @@ impl Deleting<'_> {
         loop {
             self.without_strangers(&mut names).await?;
             let mut found: BTreeMap<String, (String, String)> = BTreeMap::new();
-            let bound = Scope {
-                field_selector: "spec.nodeName!=".to_owned(),
-                ..Scope::default()
-            };
+            let bound = Scope::default().fields("spec.nodeName!=");
             self.session
                 .for_each(&resource, &bound, |pod| {
                     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -262,11 +248,7 @@ impl Deleting<'_> {
             };
             let name = cluster_wide(self.name);
             let cluster = self.session.cluster();
-            let there = match self
-                .session
-                .retried(|| cluster.get(&resource, "", &name))
-                .await
-            {
+            let there = match self.session.stored(&resource, "", &name).await {
                 Err(failure) if failure.code == Code::NotFound => continue,
                 there => there.map_err(|failure| self.failed(what, failure))?,
             };
@@ -294,11 +276,7 @@ impl Deleting<'_> {
     /// Deletes the pool's objects in the namespace of all pools, the record last. Returns whether there were any.
     async fn delete_controllers(&self) -> Result<bool, PoolError> {
         let what = DELETING_CONTROLLERS;
-        let here = Scope {
-            namespace: NAMESPACE.to_owned(),
-            label_selector: ours_of(self.name),
-            ..Scope::default()
-        };
+        let here = Scope::namespace(NAMESPACE).labels(ours_of(self.name));
         let mut existed = false;
         for (api_version, kind) in [
             ("apps/v1", "StatefulSet"),

@@ -44,7 +44,6 @@ pub enum PoolError {
         ready: u32,
         total: u32,
         within: Duration,
-        /// What the controllers say.
         why: String,
     },
     #[error(
@@ -68,7 +67,6 @@ pub enum PoolError {
 }
 
 impl PoolError {
-    /// The failure of a request for a pool.
     pub(super) fn of(pool: &str, what: &str, failure: ApiFailure) -> Self {
         if failure.code == Code::Interrupted {
             Self::Interrupted {
@@ -85,13 +83,11 @@ impl PoolError {
     }
 
     /// True if the caller asked for something impossible, so that nothing was sent.
-    #[must_use]
     pub fn is_usage(&self) -> bool {
         matches!(self, Self::Invalid(_))
     }
 
     /// True if the caller's `stop` ended the work.
-    #[must_use]
     pub fn is_interrupted(&self) -> bool {
         match self {
             Self::Interrupted { .. } => true,

@@ -13,12 +13,14 @@ use super::{
     controller::recorded,
     error::PoolError,
     names::{CLAIM_RUN_LABEL, NAMESPACE, OWNER, OWNER_LABEL, POOL_LABEL, TYPE, TYPE_LABEL},
-    node::is_ready,
     spec::PoolSpec,
 };
 use crate::{
     access::run::RunId,
-    api::{ApiFailure, Cluster, Scope},
+    api::{
+        ApiFailure, Cluster, Scope,
+        json::{is_node_ready, text_of},
+    },
     session::{Session, cleanup::age},
 };
 
@@ -33,7 +35,6 @@ pub enum PoolStatus {
 }
 
 impl PoolStatus {
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Ready => "ready",
@@ -78,11 +79,7 @@ struct Counted {
 pub async fn list(cluster: &Cluster, stop: &Stop) -> Result<Vec<Pool>, PoolError> {
     let session = Session::upkeep(cluster.clone(), stop.clone());
     let mut specs: BTreeMap<String, PoolSpec> = BTreeMap::new();
-    let ours = Scope {
-        namespace: NAMESPACE.to_owned(),
-        label_selector: format!("{POOL_LABEL},{OWNER_LABEL}={OWNER}"),
-        ..Scope::default()
-    };
+    let ours = Scope::namespace(NAMESPACE).labels(format!("{POOL_LABEL},{OWNER_LABEL}={OWNER}"));
     each(&session, "v1", "ConfigMap", &ours, |config_map| {
         if let Some(spec) = recorded(config_map) {
             specs.insert(spec.name.clone(), spec);
@@ -95,15 +92,12 @@ pub async fn list(cluster: &Cluster, stop: &Stop) -> Result<Vec<Pool>, PoolError
     })
     .await?;
     let mut counted: BTreeMap<String, Counted> = BTreeMap::new();
-    let virtual_nodes = Scope {
-        label_selector: format!("{TYPE_LABEL}={TYPE},{POOL_LABEL}"),
-        ..Scope::default()
-    };
+    let virtual_nodes = Scope::default().labels(format!("{TYPE_LABEL}={TYPE},{POOL_LABEL}"));
     each(&session, "v1", "Node", &virtual_nodes, |node| {
         let of_pool = counted.entry(pool_of(node)).or_default();
         let name = node["metadata"]["name"].as_str().unwrap_or_default();
         if of_pool.names.insert(name.to_owned()) {
-            of_pool.ready += u32::from(is_ready(node));
+            of_pool.ready += u32::from(is_node_ready(node));
         }
         let room = &node["status"]["capacity"];
         of_pool.cpu = whole(&room["cpu"], 1);
@@ -138,11 +132,9 @@ pub async fn claimed(
 ) -> Result<Vec<Claimed>, ApiFailure> {
     let session = Session::upkeep(cluster.clone(), stop.clone());
     let of_run = run.map_or_else(String::new, |run| format!("={}", run.as_str()));
-    let scope = Scope {
-        namespace: NAMESPACE.to_owned(),
-        label_selector: format!("{POOL_LABEL},{OWNER_LABEL}={OWNER},{CLAIM_RUN_LABEL}{of_run}"),
-        ..Scope::default()
-    };
+    let scope = Scope::namespace(NAMESPACE).labels(format!(
+        "{POOL_LABEL},{OWNER_LABEL}={OWNER},{CLAIM_RUN_LABEL}{of_run}"
+    ));
     let mut found = Vec::new();
     let resource = session.resource("v1", "ConfigMap").await?;
     session
@@ -214,10 +206,7 @@ async fn each(
 }
 
 fn pool_of(object: &Value) -> String {
-    object["metadata"]["labels"][POOL_LABEL]
-        .as_str()
-        .unwrap_or_default()
-        .to_owned()
+    text_of(&object["metadata"]["labels"][POOL_LABEL])
 }
 
 fn number(value: &Value) -> u32 {

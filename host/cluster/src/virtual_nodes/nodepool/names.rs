@@ -42,7 +42,6 @@ pub(super) fn ours_of(pool: &str) -> String {
 }
 
 /// Selects the nodes of a pool that kperf-host made.
-#[must_use]
 pub fn nodes_of(pool: &str) -> String {
     format!("{POOL_LABEL}={pool},{CONTROLLER_LABEL}")
 }
@@ -59,6 +58,11 @@ pub(super) const CLUSTER_WIDE: [(&str, &str); 3] = [
     ("rbac.authorization.k8s.io/v1", "ClusterRoleBinding"),
     ("rbac.authorization.k8s.io/v1", "ClusterRole"),
 ];
+
+/// True if kperf-host made the object.
+pub(super) fn is_ours(object: &Value) -> bool {
+    object["metadata"]["labels"][OWNER_LABEL] == OWNER
+}
 
 /// True if kperf-host made the object for this pool.
 pub(super) fn is_of(pool: &str, metadata: &Value) -> bool {

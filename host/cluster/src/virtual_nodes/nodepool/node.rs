@@ -66,13 +66,5 @@ fn status(spec: &PoolSpec) -> Value {
     })
 }
 
-pub(super) fn is_ready(node: &Value) -> bool {
-    node["status"]["conditions"]
-        .as_array()
-        .into_iter()
-        .flatten()
-        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
-}
-
 #[cfg(test)]
 mod tests;

@@ -5,15 +5,16 @@ use serde_json::{Value, json};
 
 use super::{
     error::PoolError,
-    names::{NAMESPACE, OWNER, OWNER_LABEL, PRIORITY_LEVEL, is_unserved},
+    names::{NAMESPACE, OWNER, OWNER_LABEL, PRIORITY_LEVEL, is_ours, is_unserved},
 };
 use crate::{
     access::run::check_no_run_owns,
-    api::{ApiFailure, Code, DeleteOptions, Scope},
+    api::{ApiFailure, Code, DeleteOptions, Scope, json::text_of},
     session::Session,
 };
 
 const FLOW_CONTROL: &str = "flowcontrol.apiserver.k8s.io/v1";
+const LEVEL: &str = "PriorityLevelConfiguration";
 
 fn namespace() -> Value {
     json!({
@@ -25,7 +26,7 @@ fn namespace() -> Value {
 fn priority_level() -> Value {
     json!({
         "apiVersion": FLOW_CONTROL,
-        "kind": "PriorityLevelConfiguration",
+        "kind": LEVEL,
         "metadata": {"name": PRIORITY_LEVEL, "labels": {OWNER_LABEL: OWNER}},
         "spec": {
             "type": "Limited",
@@ -42,32 +43,26 @@ fn priority_level() -> Value {
 /// Creates what is missing.
 pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
     for object in [namespace(), priority_level()] {
-        let kind = object["kind"].as_str().unwrap_or_default().to_owned();
-        let name = object["metadata"]["name"].as_str().unwrap_or_default();
-        let api_version = object["apiVersion"].as_str().unwrap_or_default();
-        let what = || format!("{kind} {name}");
-        match session.get(api_version, &kind, "", name).await {
-            Ok(there) => {
-                check_no_run_owns(&there).map_err(PoolError::api(what()))?;
-                // An earlier version of kperf-host may have made it.
-                if there["metadata"]["labels"][OWNER_LABEL] == OWNER {
-                    session
-                        .apply(&object.to_string())
-                        .await
-                        .map_err(PoolError::api(what()))?;
-                }
-            }
-            Err(failure) if failure.code == Code::NotFound => {
-                session
-                    .apply(&object.to_string())
-                    .await
-                    .map_err(PoolError::api(what()))?;
-            }
+        let (kind, name) = (
+            text_of(&object["kind"]),
+            text_of(&object["metadata"]["name"]),
+        );
+        let what = || PoolError::api(format!("{kind} {name}"));
+        let api_version = text_of(&object["apiVersion"]);
+        let there = match session.find(&api_version, &kind, "", &name).await {
             // API servers without Priority and Fairness work as well.
             Err(failure) if is_unserved(&failure) => {
                 tracing::debug!(%failure, "no priority level for the controllers");
+                continue;
             }
-            Err(failure) => return Err(PoolError::api(what())(failure)),
+            there => there.map_err(what())?,
+        };
+        if let Some(there) = &there {
+            check_no_run_owns(there).map_err(what())?;
+        }
+        // One that is there is applied anew: an earlier version of kperf-host may have made it.
+        if there.as_ref().is_none_or(is_ours) {
+            session.apply(&object.to_string()).await.map_err(what())?;
         }
     }
     Ok(())
@@ -75,37 +70,25 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
 
 /// True while the namespace is being deleted, so that nothing can be created in it.
 pub(super) async fn is_terminating(session: &Session) -> Result<bool, ApiFailure> {
-    match session.get("v1", "Namespace", "", NAMESPACE).await {
-        Ok(namespace) => Ok(!namespace["metadata"]["deletionTimestamp"].is_null()),
-        Err(failure) if failure.code == Code::NotFound => Ok(false),
-        Err(failure) => Err(failure),
-    }
+    let namespace = session.find("v1", "Namespace", "", NAMESPACE).await?;
+    Ok(namespace.is_some_and(|namespace| !namespace["metadata"]["deletionTimestamp"].is_null()))
 }
 
 /// Deletes what kperf-host made and no pool uses any more.
 pub(super) async fn release(session: &Session) -> Result<(), PoolError> {
-    let what = "what the pools shared";
-    if is_namespace_unused(session)
+    let released = async {
+        if is_namespace_unused(session).await? {
+            remove(session, "v1", "Namespace", NAMESPACE).await?;
+        }
+        match is_level_unused(session).await {
+            Ok(true) => remove(session, FLOW_CONTROL, LEVEL, PRIORITY_LEVEL).await,
+            Err(failure) if !is_unserved(&failure) => Err(failure),
+            _ => Ok(()),
+        }
+    };
+    released
         .await
-        .map_err(PoolError::api(what))?
-    {
-        remove(session, "v1", "Namespace", NAMESPACE)
-            .await
-            .map_err(PoolError::api(what))?;
-    }
-    match is_level_unused(session).await {
-        Ok(true) => remove(
-            session,
-            FLOW_CONTROL,
-            "PriorityLevelConfiguration",
-            PRIORITY_LEVEL,
-        )
-        .await
-        .map_err(PoolError::api(what)),
-        Ok(false) => Ok(()),
-        Err(failure) if is_unserved(&failure) => Ok(()),
-        Err(failure) => Err(PoolError::api(what)(failure)),
-    }
+        .map_err(PoolError::api("what the pools shared"))
 }
 
 async fn remove(
@@ -128,16 +111,11 @@ async fn remove(
 
 /// True if kperf-host made the namespace, and it holds only what every namespace has.
 async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
-    match session.get("v1", "Namespace", "", NAMESPACE).await {
-        Ok(there) if is_ours(&there) && there["metadata"]["deletionTimestamp"].is_null() => {}
-        Ok(_) => return Ok(false),
-        Err(failure) if failure.code == Code::NotFound => return Ok(false),
-        Err(failure) => return Err(failure),
+    match session.find("v1", "Namespace", "", NAMESPACE).await? {
+        Some(there) if is_ours(&there) && there["metadata"]["deletionTimestamp"].is_null() => {}
+        _ => return Ok(false),
     }
-    let here = Scope {
-        namespace: NAMESPACE.to_owned(),
-        ..Scope::default()
-    };
+    let here = Scope::namespace(NAMESPACE);
     for (api_version, kind, of_every_namespace) in [
         ("apps/v1", "StatefulSet", ""),
         ("apps/v1", "Deployment", ""),
@@ -163,19 +141,9 @@ async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
 
 /// True if kperf-host made the level, and no schema leads to it.
 async fn is_level_unused(session: &Session) -> Result<bool, ApiFailure> {
-    let level = session
-        .get(
-            FLOW_CONTROL,
-            "PriorityLevelConfiguration",
-            "",
-            PRIORITY_LEVEL,
-        )
-        .await;
-    match level {
-        Ok(there) if is_ours(&there) => {}
-        Ok(_) => return Ok(false),
-        Err(failure) if failure.code == Code::NotFound => return Ok(false),
-        Err(failure) => return Err(failure),
+    let level = session.find(FLOW_CONTROL, LEVEL, "", PRIORITY_LEVEL);
+    if !level.await?.as_ref().is_some_and(is_ours) {
+        return Ok(false);
     }
     let schemas = session
         .list(FLOW_CONTROL, "FlowSchema", &Scope::default())
@@ -183,8 +151,4 @@ async fn is_level_unused(session: &Session) -> Result<bool, ApiFailure> {
     Ok(schemas
         .iter()
         .all(|schema| schema["spec"]["priorityLevelConfiguration"]["name"] != PRIORITY_LEVEL))
-}
-
-fn is_ours(object: &Value) -> bool {
-    object["metadata"]["labels"][OWNER_LABEL] == OWNER
 }

@@ -11,7 +11,7 @@ use super::{
         TYPE_LABEL,
     },
 };
-use crate::api::is_namespace;
+use crate::api::{is_label_value, is_namespace};
 
 /// Longest name of a pool: with what StatefulSets append it must still be the value of a label.
 const MAX_NAME: usize = 50;
@@ -39,7 +39,6 @@ pub struct PoolSpec {
 
 impl PoolSpec {
     /// With kperf's defaults.
-    #[must_use]
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -55,19 +54,16 @@ impl PoolSpec {
         }
     }
 
-    #[must_use]
     pub fn node(&self, index: u32) -> String {
         format!("{}-{index}", self.name)
     }
 
-    #[must_use]
     pub fn controllers(&self) -> u32 {
         self.nodes.div_ceil(self.nodes_per_controller.max(1))
     }
 
     /// Pod of the controller that plays the i-th node, in [`super::NAMESPACE`]. A node keeps its controller however
     /// many nodes there are.
-    #[must_use]
     pub fn controller_of(&self, index: u32) -> String {
         format!("{}-{}", self.name, index / self.nodes_per_controller.max(1))
     }
@@ -171,20 +167,11 @@ pub(super) fn check_name(name: &str) -> Result<(), PoolError> {
 }
 
 fn check_label(key: &str, value: &str) -> Result<(), &'static str> {
-    let is_name = |text: &str| {
-        let end = |b: Option<u8>| b.is_some_and(|b| b.is_ascii_alphanumeric());
-        text.len() <= 63
-            && end(text.bytes().next())
-            && end(text.bytes().last())
-            && text
-                .bytes()
-                .all(|b| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.'))
-    };
     let (prefix, name) = key.rsplit_once('/').unwrap_or(("example.io", key));
     let is_domain = prefix.len() <= 253 && prefix.split('.').all(is_namespace);
-    if !is_domain || !is_name(name) {
+    if !is_domain || !is_label_value(name) {
         Err("the key is no label's")
-    } else if !value.is_empty() && !is_name(value) {
+    } else if !value.is_empty() && !is_label_value(value) {
         Err("the value is no label's")
     } else {
         Ok(())

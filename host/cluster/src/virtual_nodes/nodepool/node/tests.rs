@@ -1,4 +1,5 @@
 use super::*;
+use crate::api::json::is_node_ready;
 
 #[test]
 fn a_node_is_kperfs() {
@@ -55,7 +56,7 @@ fn a_node_is_kperfs() {
 fn ready_is_what_the_condition_says() {
     let with =
         |status: &str| json!({"status": {"conditions": [{"type": "Ready", "status": status}]}});
-    assert!(is_ready(&with("True")));
-    assert!(!is_ready(&with("Unknown")));
-    assert!(!is_ready(&json!({})));
+    assert!(is_node_ready(&with("True")));
+    assert!(!is_node_ready(&with("Unknown")));
+    assert!(!is_node_ready(&json!({})));
 }
