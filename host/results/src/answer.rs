@@ -28,13 +28,11 @@ pub enum Outcome {
     Unreachable,
     /// A part of the results is missing, such as that of a runner.
     Incomplete,
-    /// A plugin failed.
     Failed,
 }
 
 impl Outcome {
     /// The word for this outcome in reports.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Measured => "measured",
@@ -49,7 +47,6 @@ impl Outcome {
         }
     }
 
-    #[must_use]
     pub fn because(self, message: impl Into<String>) -> Answer {
         Answer {
             outcome: self.as_str().to_owned(),

@@ -97,7 +97,6 @@ pub struct Comparison {
 
 /// Compares runs. It leaves out runs that did not complete, had no successful request, or were limited by the load generator.
 /// If the only problem of a run is late sends, it is left out only if they could change the answer.
-#[must_use]
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let given = (before, after);
     let (mut before, mut after) = (runs::usable(before), runs::usable(after));
@@ -280,10 +279,8 @@ fn all_times(numbers: &[Gathered], runs: (usize, usize)) -> Option<Gathered> {
 }
 
 impl Comparison {
-    #[must_use]
     pub fn is_worse(&self) -> bool {
-        let mut rows = self.rows.iter();
-        rows.any(|row| matches!(row.verdict, Verdict::Worse | Verdict::Gone))
+        self.rows.iter().any(Row::is_worse)
     }
 }
 

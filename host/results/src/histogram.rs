@@ -1,5 +1,7 @@
 //! Converts histograms for reports: percentiles for readers, and all buckets, so that histograms can be added up.
 
+use std::{borrow::Cow, collections::HashMap};
+
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_load::histogram::{self, TimeHistogram};
 use kperf_report as report;
@@ -8,7 +10,6 @@ use kperf_report as report;
 const QUANTILES: [f64; 9] = [0.0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999, 1.0];
 
 /// Converts a measured histogram to the report's type.
-#[must_use]
 pub fn histogram(measured: &TimeHistogram) -> report::Histogram {
     let count = measured.len();
     if count == 0 {
@@ -39,18 +40,36 @@ pub fn decoded(times: &report::Histogram) -> anyhow::Result<TimeHistogram> {
     Ok(histogram::decode(&deflated)?)
 }
 
-/// Checks that all buckets are there, and can be added to others without loss. The error is a sentence.
-pub(crate) fn check(times: &report::Histogram) -> Result<(), String> {
+/// Histograms that were decoded before, by their text. Decoding is most of the work of adding one, so the threads that
+/// check reports hand theirs to the one thread that adds them up.
+#[derive(Debug, Default)]
+pub(crate) struct Decoded(HashMap<String, TimeHistogram>);
+
+impl Decoded {
+    pub(crate) fn keep(&mut self, times: &report::Histogram, buckets: TimeHistogram) {
+        self.0.insert(times.hdr_v2_deflate_base64.clone(), buckets);
+    }
+
+    /// Decodes a histogram that was not kept; none if it has no buckets.
+    pub(crate) fn of(&self, times: &report::Histogram) -> Option<Cow<'_, TimeHistogram>> {
+        let kept = self.0.get(&times.hdr_v2_deflate_base64).map(Cow::Borrowed);
+        kept.or_else(|| decoded(times).ok().map(Cow::Owned))
+    }
+}
+
+/// Decodes all buckets, if they can be added to others without loss. The error is a sentence.
+pub(crate) fn check(times: &report::Histogram) -> Result<TimeHistogram, String> {
     let deflated = STANDARD
         .decode(&times.hdr_v2_deflate_base64)
         .map_err(|error| format!("the histogram is no base64: {error}"))?;
-    let (found, count) = (histogram::decode_ours(&deflated)?.len(), times.count);
+    let buckets = histogram::decode_ours(&deflated)?;
+    let (found, count) = (buckets.len(), times.count);
     if found != count {
         return Err(format!(
             "the histogram holds {found} values, but `count` is {count}"
         ));
     }
-    Ok(())
+    Ok(buckets)
 }
 
 #[cfg(test)]

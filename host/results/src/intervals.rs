@@ -52,7 +52,6 @@ impl Intervals {
     }
 
     /// All intervals, sorted by their start.
-    #[must_use]
     pub fn into_all(self) -> Vec<Interval> {
         let phases = self.phases.into_iter();
         let mut all: Vec<Interval> = phases.flat_map(|phase| phase.kept).collect();

@@ -28,7 +28,6 @@ pub struct MeasuredPhase {
 
 impl MeasuredPhase {
     /// Converts the engine's result. `settings` are the names and values that were asked for.
-    #[must_use]
     pub fn new(result: &PhaseResult, settings: &[(String, String)], verdict: &Verdict) -> Self {
         // A failed source is reported below, with the code of its error.
         let judged = verdict.findings.iter();
@@ -76,13 +75,11 @@ impl MeasuredPhase {
     }
 
     /// True for a load, false for the changes that a benchmark made.
-    #[must_use]
     pub fn is_load(&self) -> bool {
         !self.report.is_bulk()
     }
 
     /// Why the phase ended early, if its source or the server was the cause.
-    #[must_use]
     pub fn failure(&self) -> Option<&str> {
         let mut findings = self.findings.iter();
         Some(&findings.find(|one| is_early_end(one))?.message)
@@ -130,7 +127,6 @@ pub struct Results {
 }
 
 /// Builds the whole report. Limits are not judged yet.
-#[must_use]
 pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> report::Report {
     let of_phases: u64 = phases.iter().map(|phase| phase.report.length_ns).sum();
     let series = sum::by_name(phases.iter().flat_map(|phase| &phase.report.series));
@@ -216,7 +212,6 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
 }
 
 /// A distribution of times. Its quantiles are exact, by nearest rank over all values.
-#[must_use]
 pub fn distribution(
     name: String,
     labels: report::Labels,
@@ -291,7 +286,6 @@ fn many_failed(overall: &report::Series) -> Option<report::Finding> {
 }
 
 /// Converts an interval to the report's format. The caller sets its number.
-#[must_use]
 pub fn interval(measured: &Interval) -> report::Interval {
     let mut counters = counters(&measured.counters);
     counters.insert("in_flight".to_owned(), measured.in_flight);
@@ -442,7 +436,6 @@ fn named(pairs: &[(String, String)]) -> report::Labels {
 }
 
 /// Formats a time as RFC 3339. Later times than the end of the year 9999 cannot be written, and become that.
-#[must_use]
 pub fn rfc3339(unix_us: u64) -> String {
     let time = i64::try_from(unix_us)
         .ok()

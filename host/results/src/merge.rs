@@ -4,18 +4,18 @@
 //! report, not on their number, except for a few numbers per runner. Histograms are added bucket by bucket, so the merged
 //! report is the same as if a single runner had sent all requests.
 
-mod course;
 mod intervals;
 mod judged;
 mod lines;
 mod metrics;
 mod parallel;
+mod periods;
 mod phase;
 mod profile;
 mod raw;
 mod read;
-mod said;
 mod sum;
+mod texts;
 
 use std::{collections::HashMap, iter::once};
 
@@ -27,7 +27,7 @@ pub use self::{
     lines::{LINES, RunnerLine, line},
     parallel::{Outcome, merge_all},
 };
-use self::{profile::Profile, sum::Sum};
+use self::{profile::Profile, read::Checked, sum::Sum};
 
 /// Most missing runners that are named.
 const NAMED: usize = 100;
@@ -74,7 +74,6 @@ pub struct Merger {
 }
 
 impl Merger {
-    #[must_use]
     pub fn new(options: Options) -> Self {
         Self {
             options,
@@ -83,7 +82,6 @@ impl Merger {
     }
 
     /// Number of reports that were merged.
-    #[must_use]
     pub fn documents(&self) -> u64 {
         self.sum.runners.len() as u64
     }
@@ -99,15 +97,16 @@ impl Merger {
         self.add_read(runner, read::report(file))
     }
 
-    fn add_read(&mut self, runner: &str, report: anyhow::Result<Report>) -> Result<(), Refused> {
-        let added = report.and_then(|report| {
+    fn add_read(&mut self, runner: &str, read: anyhow::Result<Checked>) -> Result<(), Refused> {
+        let added = read.and_then(|Checked { report, decoded }| {
             let new = || Profile::of(runner, &report);
             let profile = self.profile.get_or_insert_with(new);
             if !self.options.mixed {
                 profile.check(&report)?;
             }
             self.note_runs(runner, &report)?;
-            self.sum.add(runner, report, self.options.raw_data);
+            self.sum
+                .add(runner, report, &decoded, self.options.raw_data);
             Ok(())
         });
         added.map_err(|problem| Refused {
@@ -144,7 +143,6 @@ impl Merger {
     }
 
     /// Returns the merged report; none if no report was added.
-    #[must_use]
     pub fn finish(mut self) -> Option<Merged> {
         if self.unnamed > 0 {
             let more = format!("and {} more are missing", self.unnamed);

@@ -6,7 +6,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Estimate {
     pub samples: u64,
-    /// Arithmetic mean.
     pub mean: f64,
     /// Half the width of the 95 % confidence interval of the mean; missing for a single sample.
     pub ci95: Option<f64>,
@@ -15,7 +14,6 @@ pub struct Estimate {
 }
 
 /// Estimates the mean; none if there are no samples.
-#[must_use]
 pub fn estimate(samples: &[f64]) -> Option<Estimate> {
     let (mean, variance) = mean_and_error(samples)?;
     let ci95 = variance.map(|variance| student_t(samples.len() - 1, 0.025) * variance.sqrt());
@@ -39,14 +37,12 @@ pub struct Difference {
 
 impl Difference {
     /// True if zero is outside the confidence interval, so that the sign is certain; none without an interval.
-    #[must_use]
     pub fn is_certain(&self) -> Option<bool> {
         self.ci95.map(|half| self.value.abs() > half)
     }
 }
 
 /// Mean of `a` minus `part` times the mean of `b`. None if either has no samples.
-#[must_use]
 pub fn difference(a: &[f64], b: &[f64], part: f64) -> Option<Difference> {
     let (mean_a, _) = mean_and_error(a)?;
     let (mean_b, _) = mean_and_error(b)?;
@@ -59,7 +55,6 @@ pub fn difference(a: &[f64], b: &[f64], part: f64) -> Option<Difference> {
 
 /// Standard error and degrees of freedom of [`difference`], after Welch and Satterthwaite. The degrees are rounded down, which
 /// can only make the interval wider. None if one side has fewer than two samples.
-#[must_use]
 pub fn welch(a: &[f64], b: &[f64], part: f64) -> Option<(f64, usize)> {
     let (_, of_a) = mean_and_error(a)?;
     let (_, of_b) = mean_and_error(b)?;
@@ -92,7 +87,6 @@ const MOST_DEGREES: usize = 10_000;
 
 /// Probability that Student's t distribution exceeds `t`, for at least one degree of freedom (Abramowitz and Stegun, Handbook
 /// of Mathematical Functions, 26.7.3 and 26.7.4).
-#[must_use]
 pub fn share_above(t: f64, degrees: usize) -> f64 {
     let degrees = degrees.min(MOST_DEGREES);
     let angle = (t.abs() / (degrees as f64).sqrt()).atan();
@@ -118,7 +112,6 @@ pub fn share_above(t: f64, degrees: usize) -> f64 {
 }
 
 /// The value that Student's t distribution exceeds with the probability `above`, which must be below a half.
-#[must_use]
 pub fn student_t(degrees: usize, above: f64) -> f64 {
     let (mut low, mut high) = (0.0, 1.0);
     while share_above(high, degrees) > above && high < 1e9 {

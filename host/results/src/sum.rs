@@ -6,7 +6,7 @@ use kperf_load::histogram::TimeHistogram;
 use kperf_report::{Counts, Histogram, Labels, Series};
 
 use crate::{
-    histogram::{decoded, histogram},
+    histogram::{Decoded, decoded, histogram},
     in_order::InOrder,
 };
 
@@ -27,7 +27,6 @@ pub struct SeriesSum {
 
 impl SeriesSum {
     /// An empty sum with this name.
-    #[must_use]
     pub fn new(name: &str) -> Self {
         let mut sum = Self::default();
         name.clone_into(&mut sum.whole.name);
@@ -35,7 +34,6 @@ impl SeriesSum {
     }
 
     /// Adds up all given series.
-    #[must_use]
     pub fn of<'a>(name: &str, all: impl IntoIterator<Item = &'a Series>) -> Series {
         let mut sum = Self::new(name);
         all.into_iter().for_each(|series| sum.add(series));
@@ -44,6 +42,10 @@ impl SeriesSum {
 
     /// Adds a series; its name is ignored.
     pub fn add(&mut self, from: &Series) {
+        self.add_decoded(from, &Decoded::default());
+    }
+
+    fn add_decoded(&mut self, from: &Series, known: &Decoded) {
         let sum = &mut self.whole;
         sum.sent = sum.sent.saturating_add(from.sent);
         sum.succeeded = sum.succeeded.saturating_add(from.succeeded);
@@ -51,11 +53,10 @@ impl SeriesSum {
         sum.received_bytes = sum.received_bytes.saturating_add(from.received_bytes);
         add_counts(&mut sum.errors, &from.errors);
         add_counts(&mut sum.counters, &from.counters);
-        self.response.add(&from.response_time);
-        self.service.add(&from.service_time);
+        self.response.add(&from.response_time, known);
+        self.service.add(&from.service_time, known);
     }
 
-    #[must_use]
     pub fn finish(self) -> Series {
         Series {
             response_time: self.response.finish(),
@@ -85,7 +86,7 @@ enum Buckets {
 }
 
 impl Times {
-    pub(crate) fn add(&mut self, from: &Histogram) {
+    pub(crate) fn add(&mut self, from: &Histogram, known: &Decoded) {
         if from.count == 0 {
             return;
         }
@@ -101,7 +102,7 @@ impl Times {
         sum.mean_ns += (from.mean_ns - sum.mean_ns) * (from.count as f64 / count as f64);
         sum.count = count;
 
-        let known = match mem::take(&mut self.buckets) {
+        let so_far = match mem::take(&mut self.buckets) {
             Buckets::None => {
                 self.buckets = Buckets::One(from.clone());
                 return;
@@ -110,7 +111,7 @@ impl Times {
             Buckets::Sum(sum) => Some(sum),
             Buckets::Unknown => None,
         };
-        self.buckets = match known.and_then(|known| Some((known, decoded(from).ok()?))) {
+        self.buckets = match so_far.and_then(|sum| Some((sum, known.of(from)?))) {
             Some((mut sum, more)) => {
                 sum.add(&more);
                 Buckets::Sum(sum)
@@ -173,7 +174,11 @@ pub(crate) struct SumsByName(InOrder<(String, Labels), SeriesSum>);
 
 impl SumsByName {
     /// Adds series. Returns the index of the sum that each was added to.
-    pub(crate) fn add<'a>(&mut self, all: impl IntoIterator<Item = &'a Series>) -> Vec<usize> {
+    pub(crate) fn add<'a>(
+        &mut self,
+        all: impl IntoIterator<Item = &'a Series>,
+        known: &Decoded,
+    ) -> Vec<usize> {
         let mut places = Vec::new();
         for series in all {
             let key = (series.name.clone(), series.labels.clone());
@@ -182,7 +187,7 @@ impl SumsByName {
             let place = place.or_else(|| self.0.place(other(), usize::MAX));
             let place = place.unwrap_or_default();
             if let Some((_, sum)) = self.0.entries.get_mut(place) {
-                sum.add(series);
+                sum.add_decoded(series, known);
             }
             places.push(place);
         }
@@ -201,10 +206,9 @@ impl SumsByName {
 }
 
 /// Adds up series with the same name and labels, in order of their first occurrence.
-#[must_use]
 pub fn by_name<'a>(all: impl IntoIterator<Item = &'a Series>) -> Vec<Series> {
     let mut sums = SumsByName::default();
-    sums.add(all);
+    sums.add(all, &Decoded::default());
     sums.finish()
 }
 

@@ -31,7 +31,6 @@ const MAX_TABLES_OF_DISTRIBUTIONS: usize = 3;
 type Write = fn(&report::Report, &mut Page);
 
 /// Writes the summary. Lines have at most about 100 columns, unless names are longer.
-#[must_use]
 pub fn render(report: &report::Report) -> String {
     let blocks: [(&str, Write); 8] = [
         ("", write_target),
@@ -220,7 +219,6 @@ pub(crate) fn in_brackets(labels: &report::Labels) -> String {
 }
 
 /// Formats a number whose label already says what it measures. The unit is shown only if it has a prefix, as in `12ms`.
-#[must_use]
 pub fn in_unit(value: f64, unit: &str) -> String {
     with_prefix(Amount::new(value, unit), unit)
 }

@@ -147,13 +147,11 @@ impl ThresholdSpec {
     }
 
     /// The text of the limit as the user wrote it.
-    #[must_use]
     pub fn expression(&self) -> &str {
         &self.expression
     }
 
     /// True if this is a limit on one of the server's own metrics.
-    #[must_use]
     pub fn is_of_server(&self) -> bool {
         let Subject::Named(Selector {
             name: Some(name), ..
@@ -165,7 +163,6 @@ impl ThresholdSpec {
     }
 
     /// True if this is a limit on loads, not on the server's own metrics or on a benchmark's objects.
-    #[must_use]
     pub fn is_of_loads(&self) -> bool {
         match &self.subject {
             Subject::Times(..) | Subject::Errors(_) => true,
@@ -175,7 +172,6 @@ impl ThresholdSpec {
 
     /// The name that the limit refers to, if loads have no metric or counter with that name. The limit could then never be
     /// kept.
-    #[must_use]
     pub fn unknown_to_loads(&self) -> Option<&str> {
         let Subject::Named(Selector {
             name: Some(name), ..
@@ -193,14 +189,12 @@ impl ThresholdSpec {
     }
 
     /// The unit of the limit, if values in `unit` cannot be converted to it.
-    #[must_use]
     pub fn unlike(&self, unit: &str) -> Option<&'static str> {
         let is_same = self.unit.parts(unit).is_some();
         (!is_same).then(|| self.unit.word())
     }
 
     /// True if `one` exceeds the limit by more than `other` does.
-    #[must_use]
     pub fn is_worse(&self, one: f64, other: f64) -> bool {
         self.comparison.is_worse(one, other, self.limit)
     }
@@ -388,7 +382,6 @@ fn never_sent_share(whole: &Report, series: &[&Series]) -> f64 {
 }
 
 /// Judges all limits, in their order.
-#[must_use]
 pub fn evaluate(whole: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     specs.iter().map(|spec| spec.judge(whole)).collect()
 }

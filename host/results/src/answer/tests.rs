@@ -37,11 +37,7 @@ fn limit(measured: Option<f64>, passed: bool) -> Threshold {
 }
 
 fn error(code: &str, message: &str) -> Finding {
-    Finding {
-        severity: "error".to_owned(),
-        code: code.to_owned(),
-        message: message.to_owned(),
-    }
+    Finding::new("error", code, message.to_owned())
 }
 
 fn given(mut report: Report) -> (Outcome, String) {

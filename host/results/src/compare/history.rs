@@ -26,7 +26,6 @@ const MOST_CHANGES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct History {
-    /// Number of runs given.
     pub given: usize,
     /// The runs that were compared, in the order of their starts.
     pub runs: Vec<Run>,
@@ -67,7 +66,6 @@ pub struct Change {
 
 /// Finds the runs in which a number changed. It leaves out the same runs as [`compare`](super::compare()), but one without any
 /// successful request says that all failed.
-#[must_use]
 pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     let mut kept = runs::usable(reports);
     kept.extend(runs::without_success(reports));
@@ -110,13 +108,11 @@ impl Run {
 
 impl Course {
     /// True if the number is worse since its last change.
-    #[must_use]
     pub fn is_worse(&self) -> bool {
         self.last.is_worse()
     }
 
     /// True if a person should see the number although there may be hundreds.
-    #[must_use]
     pub fn is_shown(&self) -> bool {
         !self.changes.is_empty() || self.last.measure == Measure::Together
     }

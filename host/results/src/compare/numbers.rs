@@ -20,7 +20,6 @@ pub(super) struct Number {
     pub(super) is_first: bool,
 }
 
-/// What a number measures.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Measure {
     /// Geometric mean of p50 and p99 over all loads and distributions, in seconds.
@@ -77,7 +76,6 @@ impl Measure {
     }
 
     /// The base unit as written in reports.
-    #[must_use]
     pub fn unit(self) -> &'static str {
         match self {
             Self::Failed => "ratio",

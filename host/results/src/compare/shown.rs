@@ -18,7 +18,6 @@ const MOST_REASONS: usize = 500;
 
 impl Comparison {
     /// There is an answer only if at least two runs, and at least half of the given ones, are usable on each side.
-    #[must_use]
     pub fn outcome(&self) -> Outcome {
         let is_enough = |kept: usize, given: usize| kept >= 2 && 2 * kept >= given;
         if !is_enough(self.runs.0, self.given.0) || !is_enough(self.runs.1, self.given.1) {
@@ -31,7 +30,6 @@ impl Comparison {
     }
 
     /// A short text: `worse: load p99 +12.0 % and 2 more (5 runs before, 5 after)`. If runs were left out, that comes first.
-    #[must_use]
     pub fn summary(&self) -> String {
         let ((before, after), (all_before, all_after)) = (self.runs, self.given);
         let runs = if before == 1 { "run" } else { "runs" };
@@ -67,7 +65,6 @@ impl Comparison {
     }
 
     /// Converts the comparison to a report for exporters.
-    #[must_use]
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
         let answer = self
             .outcome()
@@ -136,7 +133,6 @@ pub(super) fn report(
 }
 
 impl Row {
-    #[must_use]
     pub fn is_worse(&self) -> bool {
         matches!(self.verdict, Verdict::Worse | Verdict::Gone)
     }
@@ -150,7 +146,6 @@ impl Row {
         format!("{} {} {change}", self.name, self.measure)
     }
 
-    #[must_use]
     pub fn is_open(&self) -> bool {
         matches!(self.verdict, Verdict::CannotTell(_) | Verdict::Late)
     }
@@ -217,7 +212,6 @@ pub(super) fn and_more(more: usize) -> String {
 }
 
 /// Formats a relative change. Above a hundredfold, the exact value does not matter.
-#[must_use]
 pub fn percent(part: f64) -> String {
     match part {
         part if part.is_nan() => "-".to_owned(),

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use kperf_report::Interval;
 
 use crate::{
+    histogram::Decoded,
     in_order::InOrder,
     sum::{SumsByName, add_counts},
 };
@@ -72,7 +73,7 @@ impl Intervals {
             sum.start_unix_us = sum.start_unix_us.min(one.start_unix_us);
             sum.length_ns = sum.length_ns.max(one.length_ns);
             add_counts(&mut sum.counters, &one.counters);
-            series.add(&one.series);
+            series.add(&one.series, &Decoded::default());
         }
         Ok(())
     }

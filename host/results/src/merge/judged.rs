@@ -14,7 +14,6 @@ pub struct Judged {
 impl Merged {
     /// Adds the metrics of up to `lines` single runners, and judges the limits of the reports together with those in
     /// `thresholds`.
-    #[must_use]
     pub fn judge(self, thresholds: &[ThresholdSpec], lines: usize) -> Judged {
         let mut report = self.report;
         let count = self.runners.len();

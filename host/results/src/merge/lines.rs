@@ -22,7 +22,6 @@ pub mod line {
 /// Default for the largest number of single runners in a report: enough for any realistic group, and small enough for a report.
 pub const LINES: usize = 1_000;
 
-/// The numbers of a single runner.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RunnerLine {
     pub name: String,

@@ -8,7 +8,7 @@
 
 use kperf_report::{Labels, Metric};
 
-use super::course::{LONGEST, START_SKEW};
+use super::periods::{LONGEST, START_SKEW};
 use crate::in_order::InOrder;
 
 /// Most values of one metric that are kept individually.

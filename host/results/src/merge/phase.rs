@@ -1,15 +1,16 @@
 //! Merges one phase of all runners.
 
-use kperf_report::{Exchanges, Phase};
+use kperf_report::{Counts, Exchanges, Phase};
 
 use super::{
-    course::Course,
     metrics::Metrics,
+    periods::Periods,
     profile::add_settings,
     raw,
-    said::{Facts, Said},
+    texts::{Facts, Texts},
 };
 use crate::{
+    histogram::Decoded,
     measured::{achieved_rate, cpu_per_request},
     sum::{SeriesSum, SumsByName, add_counts},
 };
@@ -19,36 +20,38 @@ pub(super) const ENDS: [&str; 3] = ["completed", "interrupted", "failed"];
 
 #[derive(Debug, Default)]
 pub(super) struct PhaseSum {
-    /// Counters and exchanges of the merged phase.
-    whole: Phase,
+    counters: Counts,
+    raw: Option<Exchanges>,
     runners: usize,
-    pub(super) course: Course,
+    /// When the runners were in this phase.
+    pub(super) periods: Periods,
     settings: Facts,
     pub(super) metrics: Metrics,
     series: SumsByName,
-    ended: Said<3>,
+    /// The runners for each of [`ENDS`].
+    ended: Texts<3>,
     /// True if only some reports contain single exchanges. Then none are kept, because percentiles computed from a part of the
     /// requests would be wrong without any sign of it.
     pub(super) is_raw_partial: bool,
 }
 
 impl PhaseSum {
-    pub(super) fn add(&mut self, runner: &str, phase: Phase) {
-        self.course
+    pub(super) fn add(&mut self, runner: &str, phase: Phase, decoded: &Decoded) {
+        self.periods
             .add(phase.start_unix_us, phase.length_ns, &phase.metrics);
         add_settings(&mut self.settings, runner, &phase.settings);
-        add_counts(&mut self.whole.counters, &phase.counters);
+        add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
         self.ended.add_word(ENDS, runner, &phase.ended);
-        let places = self.series.add(&phase.series);
+        let places = self.series.add(&phase.series, decoded);
         if self.runners == 0 {
-            self.whole.raw = phase.raw.as_ref().map(|_| Exchanges::default());
+            self.raw = phase.raw.as_ref().map(|_| Exchanges::default());
         }
-        match (&mut self.whole.raw, phase.raw) {
+        match (&mut self.raw, phase.raw) {
             (Some(sum), Some(raw)) => raw::add(sum, raw, &places),
             (None, None) => {}
             _ => {
-                self.whole.raw = None;
+                self.raw = None;
                 self.is_raw_partial = true;
             }
         }
@@ -56,27 +59,28 @@ impl PhaseSum {
     }
 
     pub(super) fn finish(mut self, name: String) -> Phase {
-        let length_ns = self.course.length_ns();
+        let length_ns = self.periods.length_ns();
         let series = self.series.finish();
         let overall = SeriesSum::of("overall", &series);
-        let sent = self.whole.counters.get("sent").copied();
+        let sent = self.counters.get("sent").copied();
         let sent = sent.unwrap_or(overall.sent);
         let mut metrics = vec![achieved_rate(sent, length_ns)];
         let cpu = self.metrics.sum("cpu");
         metrics.extend(cpu.map(|cpu| cpu_per_request(cpu, sent)));
-        metrics.extend([self.course.start_skew(), self.course.longest_runner()]);
+        metrics.extend([self.periods.start_skew(), self.periods.longest_runner()]);
         metrics.extend(self.metrics.finish(self.runners));
-        self.whole.raw.iter_mut().for_each(raw::sort);
+        self.raw.iter_mut().for_each(raw::sort);
         Phase {
             name,
-            start_unix_us: self.course.start_unix_us(),
+            start_unix_us: self.periods.start_unix_us(),
             length_ns,
             ended: self.ended.worst(ENDS).0.to_owned(),
             settings: self.settings.finish(),
             metrics,
             overall,
             series,
-            ..self.whole
+            counters: self.counters,
+            raw: self.raw,
         }
     }
 }

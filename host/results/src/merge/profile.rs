@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use anyhow::{bail, ensure};
 use kperf_report::{Labels, Phase, Report};
 
-use super::said::Facts;
+use super::texts::Facts;
 
 /// Settings that are added up over runners: ten runners with 100/s make 1 000/s.
 const SUMMED: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];

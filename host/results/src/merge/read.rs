@@ -9,7 +9,7 @@ use kperf_text::file::Kind;
 use serde::{Deserialize, de::IgnoredAny};
 
 use super::raw;
-use crate::histogram;
+use crate::histogram::{self, Decoded};
 
 const GZIP: [u8; 2] = [0x1f, 0x8b];
 /// Size in bytes up to which any file may be unpacked.
@@ -18,9 +18,16 @@ const UNPACKED: usize = Kind::REPORT.max_bytes() as usize;
 /// fill the memory a thousandfold.
 const GROWTH: usize = 100;
 
+#[derive(Debug)]
+pub(super) struct Checked {
+    pub(super) report: Report,
+    /// The histograms of its phases and distributions.
+    pub(super) decoded: Decoded,
+}
+
 /// Reads and checks a report in the format version that this program writes. An error completes a sentence that starts with the
 /// file's name.
-pub(super) fn report(file: &[u8]) -> anyhow::Result<Report> {
+pub(super) fn report(file: &[u8]) -> anyhow::Result<Checked> {
     let bytes = unpacked(file)?;
     let text = kperf_text::decode(&bytes)?;
     ensure!(
@@ -36,13 +43,13 @@ pub(super) fn report(file: &[u8]) -> anyhow::Result<Report> {
     };
     check_version(&report.schema)?;
     check_sums(&report)?;
-    check_histograms(&report)?;
+    let decoded = check_histograms(&report)?;
     for phase in &report.phases {
         if let Some(exchanges) = &phase.raw {
             raw::check(exchanges, phase.series.len())?;
         }
     }
-    Ok(report)
+    Ok(Checked { report, decoded })
 }
 
 fn unpacked(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
@@ -111,7 +118,7 @@ fn check_sums(report: &Report) -> anyhow::Result<()> {
 }
 
 /// Checks all histograms, so that adding them up cannot fail later.
-fn check_histograms(report: &Report) -> anyhow::Result<()> {
+fn check_histograms(report: &Report) -> anyhow::Result<Decoded> {
     let mut all = Vec::new();
     for phase in &report.phases {
         for one in &phase.series {
@@ -131,15 +138,19 @@ fn check_histograms(report: &Report) -> anyhow::Result<()> {
             all.push((place.clone(), &series.service_time));
         }
     }
+    let mut decoded = Decoded::default();
     for (at, (place, times)) in all.into_iter().enumerate() {
         if !times.hdr_v2_deflate_base64.is_empty() {
-            histogram::check(times).map_err(|why| anyhow!("{place}: {why}"))?;
+            let buckets = histogram::check(times).map_err(|why| anyhow!("{place}: {why}"))?;
+            if at < needed {
+                decoded.keep(times, buckets);
+            }
         } else if at < needed && times.count > 0 {
             let count = times.count;
             bail!("{place}: {count} values, but no histogram of them");
         }
     }
-    Ok(())
+    Ok(decoded)
 }
 
 #[cfg(test)]

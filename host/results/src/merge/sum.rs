@@ -8,17 +8,18 @@ use kperf_report::{
 
 use super::{
     Merged,
-    course::Course,
     intervals::Intervals,
     lines::RunnerLine,
     metrics::Metrics,
+    periods::Periods,
     phase::{ENDS, PhaseSum},
-    said::{Facts, Findings, Said},
+    texts::{Facts, Findings, Texts},
 };
 use crate::{
+    histogram::Decoded,
     in_order::InOrder,
     measured::{rates, rfc3339},
-    sum::{SeriesSum, SumsByName, Times},
+    sum::{SeriesSum, Times, by_name},
 };
 
 /// Most distinct phases; also most distinct distributions, plugins and limits. Further ones are left out.
@@ -30,15 +31,15 @@ const VERDICTS: [&str; 3] = ["certified", "suspect", "invalid"];
 pub(super) struct Sum {
     /// The numbers of each report's runner.
     pub(super) runners: Vec<RunnerLine>,
-    descriptions: Said<4>,
+    descriptions: Texts<4>,
     labels: Facts,
     environment: Facts,
-    servers: Said<4>,
-    versions: Said<4>,
+    servers: Texts<4>,
+    versions: Texts<4>,
     plugins: Vec<Plugin>,
     /// The limits as written in the reports, without their results.
     limits: Vec<Threshold>,
-    course: Course,
+    periods: Periods,
     /// True if a run was longer than its phases together.
     has_more_than_phases: bool,
     /// By name, and by number for phases with the same name.
@@ -48,8 +49,8 @@ pub(super) struct Sum {
     distributions: InOrder<(String, Labels), (Times, u64)>,
     /// Number of objects in the reports. Tables of objects are not merged.
     objects: usize,
-    verdict: Said<3>,
-    ended: Said<3>,
+    verdict: Texts<3>,
+    ended: Texts<3>,
     findings: Findings,
     intervals: Intervals,
     has_unwanted_raw: bool,
@@ -57,14 +58,14 @@ pub(super) struct Sum {
 
 impl Sum {
     /// Adds a report. It must have been checked before.
-    pub(super) fn add(&mut self, runner: &str, report: Report, keeps_raw: bool) {
+    pub(super) fn add(&mut self, runner: &str, report: Report, decoded: &Decoded, keeps_raw: bool) {
         let line = RunnerLine::new(runner, &report);
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
         self.environment.add_all(runner, &report.environment);
         self.servers.add(runner, &report.server);
         self.versions.add(runner, &report.host_version);
-        self.course
+        self.periods
             .add(report.start_unix_us, report.length_ns, &report.metrics);
         self.has_more_than_phases |= report.length_ns != line.length_ns;
         self.metrics.add(runner, report.metrics);
@@ -92,7 +93,7 @@ impl Sum {
         for one in report.distributions {
             let key = (one.name, one.labels);
             if let Some((times, missing)) = self.distributions.entry(key, MOST) {
-                times.add(&one.times);
+                times.add(&one.times, decoded);
                 *missing = missing.saturating_add(one.missing);
             }
         }
@@ -105,7 +106,7 @@ impl Sum {
             let key = (phase.name.clone(), *number);
             *number += 1;
             if let Some(sum) = self.phases.entry(key, MOST) {
-                sum.add(runner, phase);
+                sum.add(runner, phase, decoded);
             }
         }
     }
@@ -121,16 +122,12 @@ impl Sum {
         findings.extend(self.findings.finish(self.runners.len() as u64));
 
         let first = self.phases.entries.first();
-        let start_skew = first.map(|(_, phase)| phase.course.start_skew());
+        let start_skew = first.map(|(_, phase)| phase.periods.start_skew());
         let phases = self.phases.entries.into_iter();
         let phases = phases.map(|((name, _), phase)| phase.finish(name));
         let phases: Vec<Phase> = phases.collect();
         let names: Vec<&str> = phases.iter().map(|phase| phase.name.as_str()).collect();
-        let mut series = SumsByName::default();
-        for phase in &phases {
-            series.add(&phase.series);
-        }
-        let series = series.finish();
+        let series = by_name(phases.iter().flat_map(|phase| &phase.series));
         let overall = SeriesSum::of("overall", &series);
         let lengths = phases.iter().map(|phase| phase.length_ns);
         let of_phases = lengths.fold(0, u64::saturating_add);
@@ -141,7 +138,7 @@ impl Sum {
         let reports = self.runners.len();
         metrics.push(Metric::new("runners", reports as f64, "count"));
         metrics.extend(start_skew);
-        metrics.push(self.course.longest_runner());
+        metrics.push(self.periods.longest_runner());
         metrics.extend(self.metrics.finish(reports));
 
         let distributions = self.distributions.entries.into_iter();
@@ -151,7 +148,7 @@ impl Sum {
             times: times.finish_exact(),
             missing,
         });
-        let start_unix_us = self.course.start_unix_us();
+        let start_unix_us = self.periods.start_unix_us();
         let report = Report {
             schema: SCHEMA.to_owned(),
             run_id: run_id.unwrap_or_else(|| run_id_of(start_unix_us, &self.runners)),
@@ -161,7 +158,7 @@ impl Sum {
             start: rfc3339(start_unix_us),
             start_unix_us,
             length_ns: if self.has_more_than_phases || phases.is_empty() {
-                self.course.length_ns()
+                self.periods.length_ns()
             } else {
                 of_phases
             },
@@ -222,7 +219,7 @@ impl Sum {
         let phases = || self.phases.entries.iter().map(|(_, phase)| phase);
         if phases()
             .next()
-            .is_some_and(|first| first.course.has_pauses())
+            .is_some_and(|first| first.periods.has_pauses())
         {
             let message = "the runs did not all overlap; lengths and rates leave out the time in which none was at work, and \
                            the rate asked for is the sum of what each was asked for";

@@ -6,7 +6,9 @@ fn times(values: impl IntoIterator<Item = u64>) -> Histogram {
 
 fn sum(parts: &[Histogram]) -> Times {
     let mut sum = Times::default();
-    parts.iter().for_each(|part| sum.add(part));
+    parts
+        .iter()
+        .for_each(|part| sum.add(part, &Decoded::default()));
     sum
 }
 

@@ -5,6 +5,7 @@ use kperf_report as report;
 use kperf_text::{Page, bytes, seconds, time};
 
 use super::{indented, quantiles, width};
+use crate::measured::per_second;
 
 /// Most rows in a table. The last ones are shown, because a search has its result in the last loads.
 const MAX_ROWS: usize = 16;
@@ -21,14 +22,7 @@ pub(super) fn write_loads(report: &report::Report, out: &mut Page) {
         several => {
             write_table("loads", several, out);
             writeln!(out, "all phases");
-            writeln!(
-                out,
-                "  requests     {} sent, {} succeeded, {} failed in {}",
-                report.overall.sent,
-                report.overall.succeeded,
-                report.overall.failed,
-                time(report.length_ns)
-            );
+            write_requests(&report.overall, report.length_ns, out);
             write_latency(&report.overall, out);
             writeln!(out);
         }
@@ -56,14 +50,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     };
     writeln!(out, "phase {} against {simulator}{server}", phase.name);
     write_load(&setting, out);
-    writeln!(
-        out,
-        "  requests     {} sent, {} succeeded, {} failed in {}",
-        phase.overall.sent,
-        phase.overall.succeeded,
-        phase.overall.failed,
-        time(phase.length_ns)
-    );
+    write_requests(&phase.overall, phase.length_ns, out);
     let received = phase.overall.received_bytes;
     let uncompressed = phase.overall.counters.get(counter::UNCOMPRESSED_BYTES);
     let uncompressed = uncompressed
@@ -111,6 +98,17 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     write_errors(phase, out);
     write_series(phase, out);
     writeln!(out);
+}
+
+fn write_requests(all: &report::Series, length_ns: u64, out: &mut Page) {
+    writeln!(
+        out,
+        "  requests     {} sent, {} succeeded, {} failed in {}",
+        all.sent,
+        all.succeeded,
+        all.failed,
+        time(length_ns)
+    );
 }
 
 fn write_errors(phase: &report::Phase, out: &mut Page) {
@@ -212,7 +210,6 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
         let sum =
             |count: fn(&report::Phase) -> u64| of_name.iter().map(|one| count(one)).sum::<u64>();
         let sent = sum(|phase| phase.overall.sent);
-        let seconds = sum(|phase| phase.length_ns) as f64 / 1e9;
         // Percentiles cannot be added up. The report has them for each phase.
         let times = match of_name.as_slice() {
             [one] => quantiles(&one.overall.response_time, &[0.5, 0.99, 1.0]),
@@ -224,11 +221,7 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
             indented(name),
             sum(|phase| phase.overall.failed),
             sum(|phase| phase.counter("late")),
-            if seconds > 0.0 {
-                sent as f64 / seconds
-            } else {
-                0.0
-            },
+            per_second(sent, sum(|phase| phase.length_ns)),
         );
     }
     super::write_more(names.len(), MAX_ROWS, title, out);

@@ -22,23 +22,21 @@ fn label<'a>(metric: &'a report::Metric, key: &str) -> &'a str {
     metric.label(key).unwrap_or_default()
 }
 
-/// The server's metrics, looked up by name and labels.
-struct Metrics<'a>(Vec<&'a report::Metric>);
+fn has_labels(metric: &report::Metric, labels: &[(&str, &str)]) -> bool {
+    let mut labels = labels.iter();
+    labels.all(|(key, value)| label(metric, key) == *value)
+}
+
+/// Looks metrics up by name and labels.
+struct Metrics<'a>(&'a [report::Metric]);
 
 impl<'a> Metrics<'a> {
     fn named(&self, name: &'a str) -> impl Iterator<Item = &'a report::Metric> {
-        self.0
-            .iter()
-            .copied()
-            .filter(move |metric| metric.name == name)
+        self.0.iter().filter(move |metric| metric.name == name)
     }
 
     fn find(&self, name: &'a str, labels: &[(&str, &str)]) -> Option<&'a report::Metric> {
-        self.named(name).find(|metric| {
-            labels
-                .iter()
-                .all(|(key, value)| label(metric, key) == *value)
-        })
+        self.named(name).find(|metric| has_labels(metric, labels))
     }
 
     fn value(&self, name: &'a str, labels: &[(&str, &str)]) -> Option<f64> {
@@ -72,13 +70,7 @@ fn mebibytes(value: f64) -> String {
 }
 
 pub(super) fn write(report: &report::Report, out: &mut Page) {
-    let metrics = Metrics(
-        report
-            .metrics
-            .iter()
-            .filter(|metric| is_server(metric))
-            .collect(),
-    );
+    let metrics = Metrics(&report.metrics);
     let instances: Vec<&str> = metrics
         .named("server_observed_time")
         .map(|metric| label(metric, "instance"))
@@ -153,11 +145,7 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
         ];
         let failed: f64 = metrics
             .named("server_requests_failed")
-            .filter(|metric| {
-                labels
-                    .iter()
-                    .all(|(key, value)| label(metric, key) == *value)
-            })
+            .filter(|metric| has_labels(metric, &labels))
             // Start at 0.0, because the sum of no numbers is -0.0 in Rust.
             .fold(0.0, |sum, metric| sum + metric.value);
         writeln!(

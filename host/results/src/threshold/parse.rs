@@ -84,18 +84,17 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// The word at a position, for messages.
-    fn found(&self, at: usize) -> String {
+    /// An error that begins with the word at its position.
+    fn unexpected(&self, at: usize, why: &str) -> ParseError {
         let rest = self.text.get(at..).unwrap_or_default().trim_start();
         let word: String = rest
             .chars()
             .take_while(|c| !c.is_whitespace())
             .take(40)
             .collect();
-        if word.is_empty() {
-            "the end".to_owned()
-        } else {
-            format!("`{word}`")
+        match &*word {
+            "" => self.error(at, format!("the end {why}")),
+            _ => self.error(at, format!("`{word}` {why}")),
         }
     }
 
@@ -113,12 +112,9 @@ impl<'a> Reader<'a> {
             self.word().to_owned()
         };
         if name.is_empty() {
-            let message = format!(
-                "{} where a metric should be: response, service, errors, the name of a distribution, a metric or a \
-                 counter, or a series in quotes",
-                self.found(start)
-            );
-            return Err(self.error(start, message));
+            let why = "where a metric should be: response, service, errors, the name of a distribution, a metric or a \
+                       counter, or a series in quotes";
+            return Err(self.unexpected(start, why));
         }
         let labels = self.labels()?;
         // Without quotes, `response`, `service` and `errors` are keywords for all requests, not names.
@@ -181,25 +177,17 @@ impl<'a> Reader<'a> {
             let key = self.word().to_owned();
             self.skip_spaces();
             if key.is_empty() || !self.take("=") {
-                let message = format!(
-                    "{} where a label should be: {{key=\"value\", …}}",
-                    self.found(start)
-                );
-                return Err(self.error(start, message));
+                return Err(self.unexpected(start, "where a label should be: {key=\"value\", …}"));
             }
             self.skip_spaces();
             if !self.rest().starts_with('"') {
-                let message = format!(
-                    "{} where the value of `{key}` should be, in quotes",
-                    self.found(self.at)
-                );
-                return Err(self.error(self.at, message));
+                let why = format!("where the value of `{key}` should be, in quotes");
+                return Err(self.unexpected(self.at, &why));
             }
             labels.push((key, self.quoted()?));
             self.skip_spaces();
             if !self.take(",") && !self.rest().starts_with('}') {
-                let message = format!("{} where `,` or `}}` should be", self.found(self.at));
-                return Err(self.error(self.at, message));
+                return Err(self.unexpected(self.at, "where `,` or `}` should be"));
             }
         }
     }
@@ -230,10 +218,7 @@ impl<'a> Reader<'a> {
             }
             _ => true,
         });
-        fits.ok_or_else(|| {
-            let message = format!("{} where there should be {allowed}", self.found(start));
-            self.error(start, message)
-        })
+        fits.ok_or_else(|| self.unexpected(start, &format!("where there should be {allowed}")))
     }
 
     fn comparison(&mut self) -> Result<Comparison, ParseError> {
@@ -246,13 +231,7 @@ impl<'a> Reader<'a> {
             ">=" => Ok(Comparison::AtLeast),
             ">" => Ok(Comparison::Above),
             "==" => Ok(Comparison::Equal),
-            _ => {
-                let message = format!(
-                    "{} where a comparison should be: <=, <, >=, > or ==",
-                    self.found(start)
-                );
-                Err(self.error(start, message))
-            }
+            _ => Err(self.unexpected(start, "where a comparison should be: <=, <, >=, > or ==")),
         }
     }
 
@@ -265,11 +244,8 @@ impl<'a> Reader<'a> {
             .ok()
             .filter(|number: &f64| number.is_finite())
         else {
-            let message = format!(
-                "{} where a limit should be: a number, for example 5s, 0.1% or 950",
-                self.found(start)
-            );
-            return Err(self.error(start, message));
+            let why = "where a limit should be: a number, for example 5s, 0.1% or 950";
+            return Err(self.unexpected(start, why));
         };
         self.skip_spaces();
         let unit_start = self.at;
@@ -299,8 +275,7 @@ impl<'a> Reader<'a> {
         if self.rest().is_empty() {
             return Ok((limit, unit));
         }
-        let message = format!("{} after the end of the limit", self.found(self.at));
-        Err(self.error(self.at, message))
+        Err(self.unexpected(self.at, "after the end of the limit"))
     }
 
     fn check_unit(&self, statistic: Statistic, unit: Unit, at: usize) -> Result<(), ParseError> {

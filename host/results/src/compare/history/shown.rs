@@ -15,7 +15,6 @@ use crate::{
 
 impl History {
     /// There is an answer only if the newest runs are usable, and at least half of all, and if there are enough to divide.
-    #[must_use]
     pub fn outcome(&self) -> Outcome {
         let kept = self.runs.len();
         if !self.is_current || kept < 2 * FEWEST || 2 * kept < self.given {
@@ -28,7 +27,6 @@ impl History {
     }
 
     /// A short text: `worse since 2026-12-20/1: load p99 +12.0 % and 2 more (45 runs)`.
-    #[must_use]
     pub fn summary(&self) -> String {
         let (kept, given) = (self.runs.len(), self.given);
         let runs = if kept == given {
@@ -85,7 +83,6 @@ impl History {
 
     /// Converts the history to a report for exporters, with the last change of each number, and the course of those that
     /// changed and of all times together.
-    #[must_use]
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
         let rows: Vec<&Row> = self.courses.iter().map(|course| &course.last).collect();
         let mut report = report(&rows, self.findings.clone(), run_id, start);
@@ -127,7 +124,6 @@ impl History {
 
 impl Run {
     /// The run's name, with its day if that is not in the name.
-    #[must_use]
     pub fn called(&self) -> String {
         let day = self.start.get(..10).unwrap_or_default();
         if day.is_empty() || self.name.contains(day) {

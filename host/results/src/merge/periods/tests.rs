@@ -1,17 +1,17 @@
 use super::*;
 
-fn course(parts: &[(u64, u64)]) -> Course {
-    let mut course = Course::default();
+fn periods(parts: &[(u64, u64)]) -> Periods {
+    let mut periods = Periods::default();
     for (start, length) in parts {
-        course.add(*start, *length, &[]);
+        periods.add(*start, *length, &[]);
     }
-    course
+    periods
 }
 
 #[test]
 fn overlaps_count_once_and_pauses_not_at_all() {
     let parts = [(10, 5_000), (12, 5_000), (30, 1_000), (1, 2_000), (15, 1)];
-    let mut all = course(&parts);
+    let mut all = periods(&parts);
     let stretches = [(1_000, 3_000), (10_000, 17_000), (30_000, 31_000)];
     assert_eq!(all.stretches, stretches);
     assert_eq!(all.length_ns(), 2_000 + 7_000 + 1_000);
@@ -32,7 +32,7 @@ fn stretches_in_any_order_give_the_same() {
         (20, 0),
         (20, 10),
     ];
-    let forward = course(&parts);
+    let forward = periods(&parts);
     parts.reverse();
-    assert_eq!(forward.stretches, course(&parts).stretches);
+    assert_eq!(forward.stretches, periods(&parts).stretches);
 }

@@ -39,15 +39,15 @@ impl fmt::Display for Names {
 
 /// Up to `KEPT` different texts about one topic, with their runners.
 #[derive(Debug, Default)]
-pub(super) struct Said<const KEPT: usize> {
-    texts: InOrder<String, Names>,
+pub(super) struct Texts<const KEPT: usize> {
+    kept: InOrder<String, Names>,
     /// Runners with further texts.
     others: Names,
 }
 
-impl<const KEPT: usize> Said<KEPT> {
+impl<const KEPT: usize> Texts<KEPT> {
     pub(super) fn add(&mut self, runner: &str, text: &str) {
-        let names = self.texts.entry(text.to_owned(), KEPT);
+        let names = self.kept.entry(text.to_owned(), KEPT);
         names.unwrap_or(&mut self.others).add(runner);
     }
 
@@ -60,13 +60,13 @@ impl<const KEPT: usize> Said<KEPT> {
     /// The worst word on the scale, with its runners.
     pub(super) fn worst(&self, scale: [&'static str; 3]) -> (&'static str, Option<&Names>) {
         let mut words = scale.into_iter().rev();
-        let worst = words.find_map(|word| Some((word, Some(self.texts.get(word)?))));
+        let worst = words.find_map(|word| Some((word, Some(self.kept.get(word)?))));
         worst.unwrap_or_default()
     }
 
     /// The text, if all runners reported the same.
     pub(super) fn only(&self) -> Option<&str> {
-        match self.texts.entries.as_slice() {
+        match self.kept.entries.as_slice() {
             [(text, _)] => Some(text),
             _ => None,
         }
@@ -74,7 +74,7 @@ impl<const KEPT: usize> Said<KEPT> {
 
     pub(super) fn all(&self) -> String {
         let texts: Vec<&str> = self
-            .texts
+            .kept
             .entries
             .iter()
             .map(|(text, _)| text.as_str())
@@ -86,7 +86,7 @@ impl<const KEPT: usize> Said<KEPT> {
 
 /// Values by name, from all runners. Different values for a name are listed together.
 #[derive(Debug, Default)]
-pub(super) struct Facts(InOrder<String, Said<4>>);
+pub(super) struct Facts(InOrder<String, Texts<4>>);
 
 impl Facts {
     pub(super) fn add_all(&mut self, runner: &str, facts: &Labels) {
@@ -96,49 +96,49 @@ impl Facts {
     }
 
     pub(super) fn add(&mut self, runner: &str, name: &str, value: &str) {
-        if let Some(said) = self.0.entry(name.to_owned(), MOST) {
-            said.add(runner, value);
+        if let Some(texts) = self.0.entry(name.to_owned(), MOST) {
+            texts.add(runner, value);
         }
     }
 
     /// Adds to the sum, as long as all values are numbers.
     pub(super) fn add_number(&mut self, runner: &str, name: &str, value: &str) {
-        let Some(said) = self.0.entry(name.to_owned(), MOST) else {
+        let Some(texts) = self.0.entry(name.to_owned(), MOST) else {
             return;
         };
         let number = |text: &str| text.parse::<f64>().ok();
-        match (said.only().and_then(number), number(value)) {
+        match (texts.only().and_then(number), number(value)) {
             (Some(sum), Some(more)) => {
-                *said = Said::default();
-                said.add(runner, &(sum + more).to_string());
+                *texts = Texts::default();
+                texts.add(runner, &(sum + more).to_string());
             }
-            _ => said.add(runner, value),
+            _ => texts.add(runner, value),
         }
     }
 
     pub(super) fn finish(self) -> Labels {
         let facts = self.0.entries.into_iter();
-        facts.map(|(name, said)| (name, said.all())).collect()
+        facts.map(|(name, texts)| (name, texts.all())).collect()
     }
 }
 
 /// Findings by severity and code. Findings with the same code only differ in their numbers, so a few texts are enough.
 #[derive(Debug, Default)]
-pub(super) struct Findings(InOrder<(String, String), Said<3>>);
+pub(super) struct Findings(InOrder<(String, String), Texts<3>>);
 
 impl Findings {
     pub(super) fn add(&mut self, runner: &str, finding: Finding) {
         let kind = (finding.severity, finding.code);
-        if let Some(said) = self.0.entry(kind, MOST) {
-            said.add(runner, &finding.message);
+        if let Some(texts) = self.0.entry(kind, MOST) {
+            texts.add(runner, &finding.message);
         }
     }
 
     /// Returns the findings as sentences. If all `runners` reported the same text, they are not named.
     pub(super) fn finish(self, runners: u64) -> Vec<Finding> {
         let mut findings = Vec::new();
-        for ((severity, code), said) in self.0.entries {
-            findings.extend(said.texts.entries.iter().map(|(text, names)| {
+        for ((severity, code), texts) in self.0.entries {
+            findings.extend(texts.kept.entries.iter().map(|(text, names)| {
                 let is_of_all = runners > 1 && names.count >= runners;
                 let message = if is_of_all {
                     format!("{text} (all {runners})")
@@ -147,8 +147,8 @@ impl Findings {
                 };
                 Finding::new(&severity, &code, message)
             }));
-            if let Some(last) = findings.last_mut().filter(|_| said.others.count > 0) {
-                let others = format!(" (and so, in other words, {})", said.others);
+            if let Some(last) = findings.last_mut().filter(|_| texts.others.count > 0) {
+                let others = format!(" (and so, in other words, {})", texts.others);
                 last.message.push_str(&others);
             }
         }

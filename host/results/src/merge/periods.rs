@@ -11,7 +11,7 @@ pub(super) const START_SKEW: &str = "start_skew";
 pub(super) const LONGEST: &str = "longest_runner";
 
 #[derive(Debug, Default)]
-pub(super) struct Course {
+pub(super) struct Periods {
     /// Periods in which at least one runner was at work: disjoint, ascending, in nanoseconds since 1970.
     stretches: Vec<(u64, u64)>,
     latest_unix_us: u64,
@@ -20,7 +20,7 @@ pub(super) struct Course {
     inner_skew_ns: u64,
 }
 
-impl Course {
+impl Periods {
     /// Adds a run or phase. If it was merged before, its `metrics` contain its start skew and its slowest runner.
     pub(super) fn add(&mut self, start_unix_us: u64, length_ns: u64, metrics: &[Metric]) {
         let ns = |name| {

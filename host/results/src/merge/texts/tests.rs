@@ -12,13 +12,13 @@ fn equal_findings_become_one_and_many_texts_are_counted() {
         findings.add(&name, warning);
     }
     findings.add("r3", Finding::new("error", "plugin/trap", "it trapped"));
-    let said: Vec<String> = findings
+    let texts: Vec<String> = findings
         .finish(10)
         .into_iter()
         .map(|finding| finding.message)
         .collect();
     assert_eq!(
-        said,
+        texts,
         [
             "a closed loop (all 10)",
             "r0: a shard used 0 %",
@@ -31,7 +31,7 @@ fn equal_findings_become_one_and_many_texts_are_counted() {
 
 #[test]
 fn equal_values_are_one_and_many_are_counted_out() {
-    let mut values = Said::<4>::default();
+    let mut values = Texts::<4>::default();
     values.add("r", "a");
     values.add("r", "a");
     assert_eq!(values.only(), Some("a"));
