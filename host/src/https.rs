@@ -10,8 +10,12 @@ use hyper_util::{client::legacy::Client, rt::TokioExecutor};
 use kperf_cluster::target::dial::Dial;
 use kperf_text::with_causes;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use rustls::{ClientConfig, RootCertStore};
-use rustls_pki_types::CertificateDer;
+use rustls::{
+    ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+    client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
+    crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
+};
+use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use tower::ServiceExt as _;
 
 const CONNECT_WITHIN: Duration = Duration::from_secs(10);
@@ -24,12 +28,12 @@ pub(crate) enum Trust {
     Machine(Vec<CertificateDer<'static>>),
     Authorities(RootCertStore),
     /// Accepts any certificate.
-    Anybody,
-    /// Accepts no certificate, for plain HTTP.
-    Nobody,
+    Unverified,
+    /// Accepts no certificate, and so reads none of the machine's.
+    PlainHttp,
 }
 
-/// Connects to nothing yet.
+/// A client that keeps its connections. It opens the first with its first request.
 pub(crate) fn connections(trust: Trust) -> Result<Https, String> {
     Ok(Client::builder(TokioExecutor::new()).build(connector(trust)?))
 }
@@ -46,12 +50,12 @@ fn connector(trust: Trust) -> Result<HttpsConnector<Dial>, String> {
         .with_safe_default_protocol_versions()
         .map_err(|error| format!("cannot set up TLS: {error}"))?;
     let config = match trust {
-        Trust::Machine(more) => builder.with_root_certificates(of_the_machine(more)?),
+        Trust::Machine(more) => builder.with_root_certificates(machine_roots(more)?),
         Trust::Authorities(roots) => builder.with_root_certificates(roots),
-        Trust::Anybody => builder
+        Trust::Unverified => builder
             .dangerous()
-            .with_custom_certificate_verifier(Arc::new(anything::Anything(provider))),
-        Trust::Nobody => builder.with_root_certificates(RootCertStore::empty()),
+            .with_custom_certificate_verifier(Arc::new(AnyCertificate(provider))),
+        Trust::PlainHttp => builder.with_root_certificates(RootCertStore::empty()),
     };
     Ok(HttpsConnectorBuilder::new()
         .with_tls_config(config.with_no_client_auth())
@@ -60,7 +64,7 @@ fn connector(trust: Trust) -> Result<HttpsConnector<Dial>, String> {
         .wrap_connector(Dial::by_environment(CONNECT_WITHIN)))
 }
 
-fn of_the_machine(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
+fn machine_roots(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
     let found = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
     // Some machines have certificates that cannot be parsed; ignore them.
@@ -89,61 +93,50 @@ pub(crate) fn speaks_no_tls(error: &(dyn Error + 'static)) -> bool {
 }
 
 /// For a body of `application/x-www-form-urlencoded`, or for the query of a URL.
-pub(crate) fn encoded(form: &[(&str, String)]) -> String {
+pub(crate) fn form_encoded(form: &[(&str, String)]) -> String {
     let pairs = form
         .iter()
         .map(|(key, value)| format!("{key}={}", utf8_percent_encode(value, NON_ALPHANUMERIC)));
     pairs.collect::<Vec<_>>().join("&")
 }
 
-/// For flags such as `--prometheus-insecure-skip-tls-verify`.
-mod anything {
-    use std::sync::Arc;
+/// Verifies no certificate, for flags such as `--prometheus-insecure-skip-tls-verify`.
+#[derive(Debug)]
+struct AnyCertificate(Arc<CryptoProvider>);
 
-    use rustls::{
-        DigitallySignedStruct, Error, SignatureScheme,
-        client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
-        crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature},
-    };
-    use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
+impl ServerCertVerifier for AnyCertificate {
+    fn verify_server_cert(
+        &self,
+        _: &CertificateDer<'_>,
+        _: &[CertificateDer<'_>],
+        _: &ServerName<'_>,
+        _: &[u8],
+        _: UnixTime,
+    ) -> Result<ServerCertVerified, rustls::Error> {
+        Ok(ServerCertVerified::assertion())
+    }
 
-    #[derive(Debug)]
-    pub(super) struct Anything(pub(super) Arc<CryptoProvider>);
+    fn verify_tls12_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.0.signature_verification_algorithms;
+        verify_tls12_signature(message, certificate, signed, algorithms)
+    }
 
-    impl ServerCertVerifier for Anything {
-        fn verify_server_cert(
-            &self,
-            _: &CertificateDer<'_>,
-            _: &[CertificateDer<'_>],
-            _: &ServerName<'_>,
-            _: &[u8],
-            _: UnixTime,
-        ) -> Result<ServerCertVerified, Error> {
-            Ok(ServerCertVerified::assertion())
-        }
+    fn verify_tls13_signature(
+        &self,
+        message: &[u8],
+        certificate: &CertificateDer<'_>,
+        signed: &DigitallySignedStruct,
+    ) -> Result<HandshakeSignatureValid, rustls::Error> {
+        let algorithms = &self.0.signature_verification_algorithms;
+        verify_tls13_signature(message, certificate, signed, algorithms)
+    }
 
-        fn verify_tls12_signature(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signed: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            let algorithms = &self.0.signature_verification_algorithms;
-            verify_tls12_signature(message, certificate, signed, algorithms)
-        }
-
-        fn verify_tls13_signature(
-            &self,
-            message: &[u8],
-            certificate: &CertificateDer<'_>,
-            signed: &DigitallySignedStruct,
-        ) -> Result<HandshakeSignatureValid, Error> {
-            let algorithms = &self.0.signature_verification_algorithms;
-            verify_tls13_signature(message, certificate, signed, algorithms)
-        }
-
-        fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.0.signature_verification_algorithms.supported_schemes()
-        }
+    fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
+        self.0.signature_verification_algorithms.supported_schemes()
     }
 }

@@ -95,7 +95,6 @@ fn command(command: runtime::ToolCommand) -> net::Command {
 }
 
 /// `server` is the place of the run. Results that are read from a file have no plugin.
-#[must_use]
 pub fn facts(
     run_id: String,
     plugin: Option<&runtime::Plugin>,

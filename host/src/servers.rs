@@ -42,7 +42,6 @@ pub enum ServerMetrics {
 }
 
 impl ServerMetrics {
-    #[must_use]
     pub(crate) fn asked(self) -> bool {
         !matches!(self, Self::Off | Self::Ends { asked: false })
     }
@@ -57,7 +56,6 @@ pub struct ServerResults {
 }
 
 /// Makes metrics of the server's numbers, and compares them with the client's as far as those are known.
-#[must_use]
 pub fn results(observed: &Observed, sent: &Sent) -> ServerResults {
     let mut findings = disagree::of_looks(observed);
     findings.extend(disagree::of_loads(observed, sent));
@@ -78,9 +76,5 @@ pub(crate) fn metrics(changes: Changes) -> Vec<report::Metric> {
 }
 
 fn finding(severity: &str, code: &str, message: String) -> report::Finding {
-    report::Finding {
-        severity: severity.to_owned(),
-        code: format!("server/{code}"),
-        message,
-    }
+    report::Finding::new(severity, &format!("server/{code}"), message)
 }

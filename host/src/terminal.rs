@@ -33,7 +33,6 @@ pub(crate) mod closest;
 pub mod full_screen;
 
 /// True if standard error may have bars and colours. `plain` and `NO_COLOR` forbid them.
-#[must_use]
 pub fn has_colours(plain: bool) -> bool {
     !plain && io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none()
 }
@@ -81,7 +80,6 @@ pub fn print(text: &str, on_stderr: bool) -> Result<(), Failed> {
 
 /// Prints the summary of a measurement as [`report`] does. Its first paragraph is the answer. A terminal shows the
 /// answer last, next to the prompt.
-#[must_use]
 pub fn summary(text: &str, on_stderr: bool) -> bool {
     let is_terminal = if on_stderr {
         io::stderr().is_terminal()
@@ -110,7 +108,6 @@ fn answer_last(text: &str) -> String {
 
 /// Prints a result, and says what went wrong with printing. The result's own exit code may matter more, so this only
 /// returns false.
-#[must_use]
 pub fn report(text: &str, on_stderr: bool) -> bool {
     let printed = print(text, on_stderr);
     if let Err(failed) = &printed {

@@ -51,7 +51,6 @@ pub(crate) struct RunIdentity {
     pub(crate) samples: u32,
     #[serde(default)]
     pub(crate) selection: Selection,
-    /// Number of workers to wait for.
     #[serde(default)]
     pub(crate) workers: usize,
     /// The commands of all variants.
@@ -75,7 +74,6 @@ impl RunIdentity {
     }
 }
 
-/// The open journal of a run.
 #[derive(Debug)]
 pub(crate) struct Journal {
     path: PathBuf,

@@ -114,9 +114,7 @@ pub struct Task {
     pub task_options: TaskOptions,
     /// The task's state as a number; see [`TaskState`].
     pub status: i64,
-    /// The worker that ran the client.
     pub client: End,
-    /// The worker that ran the server.
     pub server: End,
 }
 

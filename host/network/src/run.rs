@@ -31,7 +31,6 @@ pub enum RunEnd {
     Complete,
     /// The limit for the total time was reached.
     Deadline,
-    /// The user stopped the run.
     Stopped,
 }
 

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use kperf_cluster::{
     Session,
-    api::{Cluster, Code, ListBounds, Scope},
+    api::{Cluster, Code, ListBounds, Scope, json::text_of},
 };
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-use crate::{error::LaunchError, manifest::text};
+use crate::error::LaunchError;
 
 /// Number of objects created at the same time.
 const PARALLEL: usize = 16;
@@ -53,8 +53,8 @@ fn stage(object: &Value) -> u8 {
 pub(crate) async fn create_one(session: &Session, object: &Value) -> Result<(), LaunchError> {
     let what = format!(
         "creating {} {}",
-        text(&object["kind"]),
-        text(&object["metadata"]["name"])
+        text_of(&object["kind"]),
+        text_of(&object["metadata"]["name"])
     );
     match session.create(&object.to_string()).await {
         Err(failure) if failure.code == Code::NoSuchKind && object["kind"] == "FlowSchema" => {

@@ -17,9 +17,10 @@ mod plan;
 mod rights;
 mod spec;
 mod status;
+mod wait;
 
 pub use bundle::{Bundle, BundleError, Component, PROFILE_FILE, unpack};
-pub use collect::{End, Runner, collect, finished, why_missing};
+pub use collect::{End, MissingRunner, Runner, collect, why_missing};
 pub use launch::{Found, create, delete, delete_namespace, find};
 pub use meet::{MeetError, meet};
 pub use objects::{GROUP_FOLDER, GROUP_LABEL, NAMESPACE, objects};
@@ -27,3 +28,4 @@ pub use plan::{Plan, Shipped};
 pub use rights::{check_rights, required_rights};
 pub use spec::{FlowControl, GroupSpec, Owner, SpecError};
 pub use status::{State, Status, statuses};
+pub use wait::finished;

@@ -32,7 +32,6 @@ impl MailState {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mail {
     pub state: MailState,
-    /// Name of the pod.
     pub name: String,
     pub node: String,
     /// When the pod was ready, by its own clock; 0 = never.
@@ -42,7 +41,6 @@ pub struct Mail {
     #[serde(default)]
     pub clock_ahead_ms: Option<i64>,
     pub message: String,
-    /// Number of parts of the report.
     pub parts: u32,
     pub bytes: u64,
     pub sha256: String,

@@ -1,6 +1,6 @@
 //! Parts of manifests that all kinds of pods share.
 
-use kperf_cluster::{RUN_LABEL, RunId};
+use kperf_cluster::{RUN_LABEL, RunId, api::is_namespace};
 use serde_json::{Value, json};
 
 /// API group of roles and their bindings.
@@ -50,6 +50,18 @@ pub(crate) struct Folder<'a> {
     /// The volume as in a manifest, without its name.
     pub(crate) source: Value,
     pub(crate) is_writable: bool,
+}
+
+impl<'a> Folder<'a> {
+    /// A writable folder that lives as long as the pod.
+    pub(crate) fn empty(name: &'a str, path: &'a str) -> Self {
+        Self {
+            name,
+            path,
+            source: json!({"emptyDir": {}}),
+            is_writable: true,
+        }
+    }
 }
 
 /// A pod with one container that runs `kperf-host`.
@@ -120,12 +132,6 @@ impl Pod<'_> {
     }
 }
 
-/// Returns the value as text; empty if it is not a string.
-pub(crate) fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_default().to_owned()
-}
-
-/// An invalid name for a namespace.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} cannot be the name of a namespace: 1 to 63 lower-case letters, digits and '-', with a letter or digit at both ends"
@@ -133,20 +139,9 @@ pub(crate) fn text(value: &Value) -> String {
 pub struct NamespaceError(pub(crate) String);
 
 pub(crate) fn check_namespace(name: &str) -> Result<(), NamespaceError> {
-    if is_name(name, 63) {
+    if is_namespace(name) {
         Ok(())
     } else {
         Err(NamespaceError(name.to_owned()))
     }
-}
-
-/// True for a valid name of an object with at most `longest` characters.
-pub(crate) fn is_name(text: &str, longest: usize) -> bool {
-    let is_end = |b: Option<u8>| b.is_some_and(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-    text.len() <= longest
-        && is_end(text.bytes().next())
-        && is_end(text.bytes().last())
-        && text
-            .bytes()
-            .all(|b| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-')
 }

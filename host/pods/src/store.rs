@@ -63,7 +63,6 @@ impl StoreError {
     }
 }
 
-/// The result of proposing a start.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Proposed {
     /// The proposal was accepted.

@@ -219,7 +219,6 @@ pub(crate) struct FaultState {
     free_at_ns: AtomicU64,
 }
 
-/// The faults of one request.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Verdict {
     pub(crate) delay: Duration,

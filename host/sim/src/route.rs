@@ -6,7 +6,6 @@ use percent_encoding::percent_decode_str;
 
 use crate::status::Status;
 
-/// The path of a request.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Route<'a> {
     Resource(ResourcePath<'a>),

@@ -102,12 +102,10 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
     }
 }
 
-/// IP address of node i.
 pub(crate) fn node_ip(i: u32) -> String {
     format!("10.{}.{}.{}", i / 65_536 % 64, i / 256 % 256, i % 256)
 }
 
-/// Conditions of a healthy node.
 pub(crate) fn node_conditions(now: &str) -> Value {
     let condition = |kind: &str, status: &str, reason: &str, message: &str| {
         json!({

@@ -12,7 +12,7 @@ use indicatif::MultiProgress;
 use kperf_text::one_line;
 use parking_lot::Mutex;
 
-use super::tracking::Followed;
+use super::tracking::NamedTracker;
 use crate::{output::live::Bar, terminal};
 
 /// Between two drawings on a terminal.
@@ -37,7 +37,7 @@ struct Now {
     total: u64,
     /// Bulks under way: their names, and the numbers of their unfinished actions.
     changing: Vec<(String, Weak<AtomicU64>)>,
-    followed: Vec<Arc<Followed>>,
+    followed: Vec<Arc<NamedTracker>>,
     /// Lines printed last, which are not repeated.
     shown: Vec<String>,
     /// Messages to print above the bars.
@@ -65,11 +65,11 @@ impl Board {
         now.changing.push((one_line(name, STEP_BYTES), unfinished));
     }
 
-    pub(crate) fn follow(&self, tracker: &Arc<Followed>) {
+    pub(crate) fn follow(&self, tracker: &Arc<NamedTracker>) {
         self.now.lock().followed.push(Arc::clone(tracker));
     }
 
-    pub(crate) fn unfollow(&self, tracker: &Arc<Followed>) {
+    pub(crate) fn unfollow(&self, tracker: &Arc<NamedTracker>) {
         self.now
             .lock()
             .followed
@@ -138,7 +138,7 @@ impl Now {
         self.done.saturating_sub(unfinished.sum())
     }
 
-    fn shown_trackers(&self) -> &[Arc<Followed>] {
+    fn shown_trackers(&self) -> &[Arc<NamedTracker>] {
         self.followed.get(..MOST_TRACKERS).unwrap_or(&self.followed)
     }
 

@@ -42,7 +42,7 @@ use super::{
 use crate::{
     input::profile::{self, PluginRef, Profile, Resolved},
     load::{
-        phases::{PhaseRunner, PhaseSpec, Watcher},
+        phases::{PhaseListener, PhaseRunner, PhaseSpec},
         specs::specs,
     },
     output::{export::Feed, live::Live},
@@ -341,7 +341,7 @@ struct Intervals {
     reported: Arc<Reported>,
 }
 
-impl Watcher for Intervals {
+impl PhaseListener for Intervals {
     fn begin(&mut self, plan: &PhasePlan) {
         self.phase = Arc::from(&*plan.name);
         if let Some(begun) = self.begun.take() {

@@ -315,14 +315,14 @@ impl Reported {
     ) -> (Vec<MeasuredPhase>, Results, RunInfo) {
         let mut kept = std::mem::take(&mut *self.0.lock());
         if kept.left_out > 0 {
-            kept.results.findings.push(report::Finding {
-                severity: "warning".to_owned(),
-                code: "report/left-out".to_owned(),
-                message: format!(
+            kept.results.findings.push(report::Finding::new(
+                "warning",
+                "report/left-out",
+                format!(
                     "the benchmark reported more than a report holds; {} entries were left out",
                     kept.left_out
                 ),
-            });
+            ));
         }
         if let Some(part) = &kept.concluded_from {
             let others = kept
@@ -343,11 +343,11 @@ fn finding(severity: &str, code: &str, message: String) -> report::Finding {
         "warning" | "error" => severity,
         _ => "info",
     };
-    report::Finding {
-        severity: severity.to_owned(),
-        code: cut(code.to_owned(), WORD_BYTES),
-        message: cut(message, TEXT_BYTES),
-    }
+    report::Finding::new(
+        severity,
+        &cut(code.to_owned(), WORD_BYTES),
+        cut(message, TEXT_BYTES),
+    )
 }
 
 #[cfg(test)]

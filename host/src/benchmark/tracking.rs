@@ -1,4 +1,4 @@
-//! `kperf:benchmark/tracking`: many objects on their way through milestones.
+//! `kperf:benchmark/tracking`: starts the trackers of `kperf_cluster::track` for a plugin, and converts their records.
 
 mod latency;
 mod spec;
@@ -10,7 +10,7 @@ use std::{
 
 use kperf_cluster::{
     Session,
-    access::grant::{Request, Verb},
+    access::grant::Verb,
     api::Resource,
     track::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
 };
@@ -33,8 +33,8 @@ use super::{
 /// Objects handed over in one call, and looked at under one lock.
 const PAGE: usize = 1000;
 /// How long pods may wait for a node before the user is told why.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// Deadlines further away could not be represented.
+const EXPLAIN_AFTER: Duration = Duration::from_secs(10);
+/// Longer timeouts are cut to this, because adding them to an `Instant` could overflow.
 const LONGEST_WAIT: Duration = Duration::from_secs(30 * 86_400);
 
 #[async_trait]
@@ -44,15 +44,15 @@ impl TrackingHost for Host {
         let spec = spec::of(&options, &resource)?;
         let track_options = TrackOptions::default();
         let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
-        let started = async { started.await.map_err(of_tracker) };
+        let started = async { started.await.map_err(to_failure) };
         let tracker = self.unless_stopped(started).await?;
-        let followed = Arc::new(Followed {
+        let followed = Arc::new(NamedTracker {
             tracker,
             milestones: spec.milestones.into_iter().map(|one| one.name).collect(),
             name: spec.name,
         });
         self.board.follow(&followed);
-        Ok(Box::new(Following {
+        Ok(Box::new(PluginTracker {
             followed,
             resource,
             session: Arc::clone(&self.session),
@@ -69,15 +69,9 @@ impl Host {
         let found = self.session.cluster().kind(version, kind).await;
         let resource = found.map_err(of_api)?;
         for verb in [Verb::List, Verb::Watch] {
-            let request = Request {
-                verb,
-                group: &resource.group,
-                resource: &resource.plural,
-                subresource: "",
-                namespace: Some(&options.within.namespace),
-                name: None,
-            };
-            self.session.decide(&request).map_err(of_api)?;
+            let namespace = &options.within.namespace;
+            let allowed = self.session.allow(verb, &resource, "", namespace, "");
+            allowed.map_err(of_api)?;
         }
         Ok(resource)
     }
@@ -89,7 +83,7 @@ impl Host {
             tokio::time::sleep(Duration::from_secs(1)).await;
             match self.board.without_node() {
                 None => since = Instant::now(),
-                Some(_) if since.elapsed() < PATIENCE => {}
+                Some(_) if since.elapsed() < EXPLAIN_AFTER => {}
                 Some(why) => {
                     self.board.say(format!("warning: {why}"));
                     self.reported.finding("warning", "benchmark/no-node", why);
@@ -100,14 +94,14 @@ impl Host {
     }
 }
 
-/// The part of a tracker that the display of progress needs as well.
-pub(super) struct Followed {
+/// A tracker with the names that the plugin gave it and its milestones. The plugin and the progress display share it.
+pub(super) struct NamedTracker {
     name: String,
     milestones: Vec<String>,
     tracker: Tracker,
 }
 
-impl Followed {
+impl NamedTracker {
     pub(super) fn name(&self) -> &str {
         &self.name
     }
@@ -163,7 +157,7 @@ impl Followed {
             }
             name => tracker.wait(self.index(name)?, count, deadline).await,
         }
-        .map_err(of_tracker)?;
+        .map_err(to_failure)?;
         if waited.reached {
             return Ok(());
         }
@@ -188,7 +182,7 @@ impl Followed {
     }
 }
 
-fn of_tracker(error: TrackError) -> Failure {
+fn to_failure(error: TrackError) -> Failure {
     let code = match error {
         TrackError::Spec { .. } | TrackError::NoMilestone { .. } => "invalid",
         TrackError::Refused { status: 401, .. } => "unauthorized",
@@ -203,30 +197,30 @@ fn of_tracker(error: TrackError) -> Failure {
 }
 
 /// A tracker that the plugin holds; its progress is shown until the plugin stops or drops it.
-struct Following {
-    followed: Arc<Followed>,
+struct PluginTracker {
+    followed: Arc<NamedTracker>,
     resource: Arc<Resource>,
     session: Arc<Session>,
     reported: Arc<Reported>,
     board: Arc<Board>,
 }
 
-impl Following {
-    /// When the run asked for an object; none for objects of others.
+impl PluginTracker {
+    /// When the run sent the request that created an object; none if the run did not create it.
     fn created(&self, object: &ObjectRecord) -> Option<kperf_cluster::Stamp> {
         let stamps = self.session.stamps();
         stamps.get(&self.resource, &object.namespace, &object.name, &object.uid)
     }
 }
 
-impl Drop for Following {
+impl Drop for PluginTracker {
     fn drop(&mut self) {
         self.board.unfollow(&self.followed);
     }
 }
 
 #[async_trait]
-impl TrackerHandle for Following {
+impl TrackerHandle for PluginTracker {
     fn counts(&self) -> TrackerCounts {
         let counts = self.followed.tracker.counts();
         let milestones = self.followed.milestones.iter().zip(&counts.reached);
@@ -337,7 +331,7 @@ impl TrackerHandle for Following {
 fn stamp(reached: Option<&track::Stamp>) -> Stamp {
     let api_unix_us = reached.and_then(|stamp| stamp.api_unix_us);
     Stamp {
-        // 0 means never.
+        // For the plugin, 0 means that the milestone was not reached.
         received_ns: reached.map_or(0, |stamp| stamp.received_ns.max(1)),
         api_unix_us: api_unix_us
             .and_then(|at| u64::try_from(at).ok())

@@ -136,11 +136,7 @@ impl Check {
                 format!("{} is not tested: {why}", self.name),
             ),
         };
-        Some(Finding {
-            severity: severity.to_owned(),
-            code: code.to_owned(),
-            message,
-        })
+        Some(Finding::new(severity, code, message))
     }
 }
 

@@ -5,7 +5,7 @@ use kperf_load::Stop;
 
 use crate::{
     cli::TargetArgs,
-    load::target::{self, Resolved},
+    load::target::{self, RunTarget},
     process::{
         exit::{Exit, Failed, OrExit as _},
         waiter::Waiter,
@@ -18,7 +18,7 @@ pub struct Connected {
     pub cluster: Cluster,
     pub waiter: Waiter,
     /// Keeps the simulator alive, if that is the target.
-    pub resolved: Resolved,
+    pub resolved: RunTarget,
 }
 
 /// Sends nothing yet.

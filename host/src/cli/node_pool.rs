@@ -30,8 +30,5 @@ pub fn failed(error: PoolError) -> Failed {
         PoolError::Api { source, .. } => exit::of_api(source),
         _ => Exit::Failure,
     };
-    Failed {
-        exit,
-        error: error.into(),
-    }
+    exit.because(error)
 }

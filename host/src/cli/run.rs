@@ -41,7 +41,7 @@ pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
         args.sets.push(format!("speed={speed}"));
     }
     if let Some(file) = args.inputs.pop() {
-        args.stand_for(file, &mut plugins).or_exit(Exit::Usage)?;
+        args.apply_file(file, &mut plugins).or_exit(Exit::Usage)?;
     }
     let Some(name) = &args.plugin else {
         let profile = args.profile(&live)?;

@@ -11,6 +11,7 @@ use clap::{
     Args,
     builder::{OsStringValueParser, TypedValueParser as _},
 };
+use kperf_cluster::ServerFlags;
 use kperf_cluster::TargetSource;
 
 use crate::{
@@ -95,7 +96,6 @@ pub struct TargetArgs {
 
 impl TargetArgs {
     /// True if a flag says where.
-    #[must_use]
     pub fn is_given(&self) -> bool {
         self.kubeconfig.is_some()
             || self.context.is_some()
@@ -180,7 +180,7 @@ impl TargetArgs {
             return Ok(TargetChoice::Sim(Box::new(config)));
         }
         if let Some(url) = &self.server {
-            return Ok(TargetChoice::Cluster(TargetSource::Server {
+            return Ok(TargetChoice::Cluster(TargetSource::Server(ServerFlags {
                 url: url.clone(),
                 token: self.token.clone().or_else(|| {
                     token_of_environment
@@ -191,7 +191,7 @@ impl TargetArgs {
                 client_certificate: self.client_certificate.clone(),
                 client_key: self.client_key.clone(),
                 insecure_skip_tls_verify: self.insecure_skip_tls_verify,
-            }));
+            })));
         }
         if self.in_cluster {
             // Clap refuses `--in-cluster --context`, but does not know that an empty --kubeconfig means the same.

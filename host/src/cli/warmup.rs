@@ -22,7 +22,7 @@ use crate::{
         runners::RunnersArgs,
         table::{self, ListFormat},
     },
-    load::target::{self, Resolved},
+    load::target::{self, RunTarget},
     output::live::Live,
     plugins::{Plugins, files::Files},
     process::{
@@ -133,7 +133,7 @@ pub struct WarmupArgs {
 /// Cores by instance of the API server; None if an instance does not tell.
 type Cores = BTreeMap<String, Option<u32>>;
 
-async fn cores(resolved: &Resolved, live: &Live) -> Cores {
+async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
     let scrape = Scraper::find(&resolved.server).await.scrape().await;
     for failure in &scrape.failures {
         live.say(&format!(

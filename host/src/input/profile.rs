@@ -35,7 +35,6 @@ use serde_json::Value;
 
 use crate::plugins::{files::Files, lock::Lock};
 
-/// The format of answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ContentType {
     Json,
@@ -56,7 +55,6 @@ impl ContentType {
     ];
 
     /// The word in a profile.
-    #[must_use]
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Json => "json",
@@ -68,7 +66,6 @@ impl ContentType {
     }
 
     /// The `accept` header.
-    #[must_use]
     pub fn accept(self) -> HeaderValue {
         HeaderValue::from_static(match self {
             Self::Json => "application/json, */*",
@@ -117,7 +114,6 @@ pub struct Spec {
     /// How long to send; whole seconds in a file.
     pub duration: Option<SignedDuration>,
     pub conns: Option<i64>,
-    /// Number of clients.
     pub client: Option<i64>,
     pub content_type: Option<ContentType>,
     pub disable_http2: Option<bool>,
@@ -129,7 +125,6 @@ pub struct Spec {
     pub path: String,
 }
 
-/// One entry of a mix.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
     /// Weight among the entries of the spec; 0 = never.
@@ -152,13 +147,11 @@ pub struct Entry {
 
 impl Entry {
     /// The plugin as the profile names it.
-    #[must_use]
     pub fn written(&self) -> &str {
         &self.written
     }
 
     /// True if a lock file may pin its plugin: plugins that come with kperf-host need no lock.
-    #[must_use]
     pub fn is_locked(&self) -> bool {
         !matches!(self.plugin, PluginRef::Bundled(_))
     }
@@ -178,7 +171,6 @@ pub enum PluginRef {
 
 impl PluginRef {
     /// For [`crate::plugins::Plugins::load`].
-    #[must_use]
     pub fn name(&self) -> String {
         match self {
             Self::Bundled(name) | Self::Reference(name) => name.clone(),
@@ -206,7 +198,6 @@ pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<Read, ProfileErro
 
 impl Profile {
     /// The profile for `--plugin NAME`: one spec with one entry. All other settings come from flags.
-    #[must_use]
     pub fn of_plugin(name: &str, config: Option<Value>) -> Self {
         let entry = Entry {
             shares: 1,
@@ -245,7 +236,6 @@ impl Profile {
     }
 
     /// Files that its plugins may read.
-    #[must_use]
     pub fn files(&self) -> Files {
         let beside = self.document.as_ref().map(|document| &*document.file);
         let beside = || Files::new(None, beside, true);
@@ -262,25 +252,21 @@ impl Profile {
     }
 
     /// True if this was read from a file.
-    #[must_use]
     pub fn is_from_file(&self) -> bool {
         self.document.is_some()
     }
 
     /// Line and column, both from 1, of a key or list element: `specs[0].requests[2].staleList.limit`.
-    #[must_use]
     pub fn position(&self, path: &str) -> Option<(usize, usize)> {
         self.document.as_ref()?.position(path)
     }
 
     /// For example `profile.yaml:12:9: specs[0].requests[2]`.
-    #[must_use]
     pub fn place(&self, path: &str) -> String {
         self.problem(path, "").place()
     }
 
     /// A problem at a path. If there is no such path, the line is that of its nearest part that exists.
-    #[must_use]
     pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         match &self.document {
             Some(document) => document.problem(path, message),

@@ -28,7 +28,6 @@ const READERS: [&str; 5] = [
 /// What is looked at of a log, which may be of any length.
 const BEGINNING_BYTES: u64 = 4 << 20;
 
-/// What a file is.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FileKind {
     /// A load profile, for `run`.
@@ -43,14 +42,12 @@ pub enum FileKind {
     Workload(Workload),
 }
 
-/// A test of a suite of ClusterLoader2.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct SuiteTest {
-    /// Its name; empty if it has none.
+    /// Empty if the test has no name.
     #[serde(default)]
     pub identifier: String,
-    /// Its test config.
     pub config_path: PathBuf,
     /// Files with variables for its templates; later ones win.
     #[serde(default)]
@@ -76,23 +73,16 @@ pub struct Workload {
     pub rules: yaml::Rules,
 }
 
-/// An entry of the keyword `recognises` in a plugin's schema.
+/// An entry of the keyword `recognises` in a plugin's schema. [`Workload`] explains the fields.
 #[derive(Debug, Deserialize)]
 struct Recognises {
-    /// What such a file is called.
     name: String,
     /// Keys that it has at its top, all of them.
     keys: Vec<String>,
-    /// The key of the configuration that names the file.
-    #[serde(default)]
+    /// [`Workload::key`].
     file: Option<String>,
-    #[serde(default)]
     environment: Option<Environment>,
-    /// The key that takes variables of its templates.
-    #[serde(default)]
     variables: Option<String>,
-    /// The key that takes values by their path in the file.
-    #[serde(default)]
     paths: Option<String>,
     /// True if `yes` means true in its files, as in YAML 1.1.
     #[serde(default)]
@@ -111,13 +101,10 @@ pub struct Environment {
     pub into: String,
 }
 
-/// Looks into a file.
-///
-/// # Errors
-/// It cannot be read, or is nothing that a command takes; the message says what comes next to it.
+/// Finds out what kind of file this is. For a file that no command takes, the error names the nearest kind.
 pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind> {
     let shown = path.display();
-    // Looked at here, it would be gone for who reads it next.
+    // Reading a pipe here would leave nothing for the reader of the file's kind.
     if std::fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo()) {
         bail!(
             "{shown} is a pipe, which can be read only once: write it to a file first, or give a load profile with --profile"
@@ -273,7 +260,6 @@ fn is_variable(key: &str) -> bool {
     key.chars().any(char::is_uppercase) && !key.chars().any(char::is_lowercase)
 }
 
-/// The tests of a suite, if it is one.
 fn suite(text: &str, path: &Path) -> anyhow::Result<Option<Vec<SuiteTest>>> {
     if !text.contains("configPath") {
         return Ok(None);

@@ -45,10 +45,8 @@ pub fn check(specs: &[PhaseSpec], access: &Access) -> Result<(), Failed> {
     for entry in specs.iter().flat_map(|spec| &spec.entries) {
         if entry.impersonates {
             let gate = Gate::new(access.clone());
-            gate.check_impersonation().map_err(|refused| Failed {
-                exit: Exit::Usage,
-                error: anyhow!("{}: {refused}", entry.place),
-            })?;
+            gate.check_impersonation()
+                .map_err(|refused| Exit::Usage.because(anyhow!("{}: {refused}", entry.place)))?;
         }
         if entry.is_bundled && access.trusts_bundled {
             continue;
@@ -81,10 +79,7 @@ pub fn check(specs: &[PhaseSpec], access: &Access) -> Result<(), Failed> {
             paths.join(", ")
         ));
     }
-    Err(Failed {
-        exit: Exit::Usage,
-        error: anyhow!(message),
-    })
+    Err(Exit::Usage.because(anyhow!(message)))
 }
 
 /// Lets every generator give some requests, which are not sent.
@@ -101,10 +96,8 @@ pub fn try_out(specs: &[PhaseSpec]) -> Result<(), Failed> {
 /// # Errors
 /// The generator cannot be opened or fails.
 pub fn not_granted(entry: &Entry, access: &Access) -> Result<MissingGrants, Failed> {
-    let failed = |error: SourceError| Failed {
-        exit: Exit::Plugin,
-        error: anyhow!("{}: {}", entry.place, error.message),
-    };
+    let failed =
+        |error: SourceError| Exit::Plugin.because(anyhow!("{}: {}", entry.place, error.message));
     // It lets everything pass and notes what it should not.
     let gate = Arc::new(Gate::new(Access {
         trusts_bundled: false,
@@ -175,12 +168,12 @@ pub fn needed_elsewhere(noted: &MissingGrants) -> Option<report::Finding> {
     if needs.is_empty() {
         return None;
     }
-    Some(report::Finding {
-        severity: "info".to_owned(),
-        code: "access/simulator".to_owned(),
-        message: format!(
+    Some(report::Finding::new(
+        "info",
+        "access/simulator",
+        format!(
             "everything was allowed, since the simulator was started for this run; on another server it needs {}",
             needs.join(", and ")
         ),
-    })
+    ))
 }

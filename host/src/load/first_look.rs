@@ -14,7 +14,7 @@ use kperf_load::Stop;
 use kperf_runtime::{OpenContext, SharedInstances};
 
 use crate::{
-    load::{phases::PhaseSpec, source::Entry, target::Resolved},
+    load::{phases::PhaseSpec, source::Entry, target::RunTarget},
     output::live::Live,
     process::{
         exit::{Exit, Failed, OrExit as _},
@@ -38,7 +38,7 @@ const MOST_SEARCHED: u32 = 1000;
 /// What a plugin that is run by flags asks for is not there; the message says what is.
 pub fn check(
     specs: &[PhaseSpec],
-    target: &Resolved,
+    target: &RunTarget,
     stop: &Stop,
     live: &Live,
 ) -> Result<(), Failed> {
@@ -77,10 +77,7 @@ pub fn check(
     end.spawn(move || drop(waiter)).ok();
     for (entry, what) in missing {
         if !entry.is_from_file {
-            return Err(Failed {
-                exit: Exit::Usage,
-                error: anyhow!("{}: {what}", entry.place),
-            });
+            return Err(Exit::Usage.because(anyhow!("{}: {what}", entry.place)));
         }
         live.say(&format!(
             "warning: {}: {what}; the server will answer 404",
@@ -189,10 +186,7 @@ async fn has_any(
     namespace: &str,
     prefix: &str,
 ) -> Option<bool> {
-    let scope = Scope {
-        namespace: namespace.to_owned(),
-        ..Scope::default()
-    };
+    let scope = Scope::namespace(namespace);
     let found = cluster.first_names(resource, &scope, MOST_SEARCHED).await;
     let found = found.ok()?;
     let has_any = found.iter().any(|(_, name)| name.starts_with(prefix));
@@ -242,10 +236,7 @@ async fn plurals(cluster: &Cluster, version: &str) -> Option<Vec<String>> {
 /// The first objects, those of other namespaces if there are none in this one.
 async fn names(cluster: &Cluster, resource: &Resource, namespace: &str) -> String {
     for namespace in [namespace, ""] {
-        let scope = Scope {
-            namespace: namespace.to_owned(),
-            ..Scope::default()
-        };
+        let scope = Scope::namespace(namespace);
         let found = cluster.first_names(resource, &scope, MOST_NAMES).await;
         let found: Vec<String> = found
             .unwrap_or_default()

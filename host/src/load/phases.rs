@@ -40,16 +40,16 @@ pub struct PhaseSpec {
 }
 
 /// Follows the phases of a load while they run.
-pub trait Watcher {
+pub trait PhaseListener {
     fn begin(&mut self, plan: &PhasePlan);
     fn interval(&mut self, plan: &PhasePlan, interval: Interval);
     fn end(&mut self);
 }
 
 /// For warm-ups.
-struct Unwatched;
+struct NoListener;
 
-impl Watcher for Unwatched {
+impl PhaseListener for NoListener {
     fn begin(&mut self, _: &PhasePlan) {}
 
     fn interval(&mut self, _: &PhasePlan, _: Interval) {}
@@ -152,7 +152,7 @@ impl PhaseRunner {
                 plan,
                 ..first.clone()
             };
-            self.phase(&warm_up, stop, &mut Unwatched);
+            self.phase(&warm_up, stop, &mut NoListener);
         }
     }
 
@@ -161,11 +161,11 @@ impl PhaseRunner {
         &mut self,
         specs: &[PhaseSpec],
         stop: &Stop,
-        watcher: &mut dyn Watcher,
+        listener: &mut dyn PhaseListener,
     ) -> Vec<MeasuredPhase> {
         let mut phases = Vec::with_capacity(specs.len());
         for spec in specs {
-            let phase = self.phase(spec, stop, watcher);
+            let phase = self.phase(spec, stop, listener);
             let completed = phase.report.ended == "completed";
             phases.push(phase);
             if !completed {
@@ -175,7 +175,12 @@ impl PhaseRunner {
         phases
     }
 
-    fn phase(&mut self, spec: &PhaseSpec, stop: &Stop, watcher: &mut dyn Watcher) -> MeasuredPhase {
+    fn phase(
+        &mut self,
+        spec: &PhaseSpec,
+        stop: &Stop,
+        listener: &mut dyn PhaseListener,
+    ) -> MeasuredPhase {
         let plan = &spec.plan;
         let mut factory = source::factory(
             spec.entries.clone(),
@@ -192,14 +197,14 @@ impl PhaseRunner {
             factory = classify::classified(factory, Arc::clone(classes));
         }
         self.phases += 1;
-        watcher.begin(plan);
+        listener.begin(plan);
         let at = self.start_at.take();
         let result = self
             .engine
             .run_at(at, plan, &factory, stop, &mut |interval| {
-                watcher.interval(plan, interval);
+                listener.interval(plan, interval);
             });
-        watcher.end();
+        listener.end();
         let verdict = self_check(&result, plan, self.config.tick);
         MeasuredPhase::new(&result, &self.settings(plan, result.is_replay), &verdict)
     }
@@ -295,16 +300,14 @@ fn connect(
             Ok(engine) => return Ok(engine),
             Err(RecvTimeoutError::Timeout) if !stop.is_stopped() => {}
             Err(RecvTimeoutError::Timeout) => {
-                return Err(Failed {
-                    exit: Exit::Interrupted,
-                    error: anyhow!("stopped while connecting to {description}; nothing was sent"),
-                });
+                return Err(Exit::Interrupted.because(anyhow!(
+                    "stopped while connecting to {description}; nothing was sent"
+                )));
             }
             Err(RecvTimeoutError::Disconnected) => {
-                return Err(Failed {
-                    exit: Exit::Failure,
-                    error: anyhow!("the thread that connects to {description} panicked"),
-                });
+                return Err(Exit::Failure.because(anyhow!(
+                    "the thread that connects to {description} panicked"
+                )));
             }
         }
     }

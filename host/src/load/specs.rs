@@ -68,13 +68,10 @@ fn load(
             .or_exit(Exit::Plugin)?;
     }
     if !plugin.world().is_generator() {
-        return Err(Failed {
-            exit: Exit::Usage,
-            error: anyhow!(
+        return Err(Exit::Usage.because(anyhow!(
                 "{place}: `{name}` is {}; load needs a generator (exporters go to --output, benchmarks to --plugin, tools to net)",
                 plugin.world().in_words()
-            ),
-        });
+            )));
     }
     // A plugin without a configuration uses its default. kperf's kinds always have one, so keys that kperf requires are required
     // here, too.
@@ -152,20 +149,14 @@ fn open_once(
             &entry.plugin.name(),
             profile.key_errors(entry, [problem]),
         );
-        return Err(Failed {
-            exit: Exit::Usage,
-            error,
-        });
+        return Err(Exit::Usage.because(error));
     }
     let place = if profile.is_from_file() {
         format!("{}: ", profile.place(&entry.path))
     } else {
         String::new()
     };
-    Err(Failed {
-        exit: Exit::Plugin,
-        error: anyhow!("{place}{error}"),
-    })
+    Err(Exit::Plugin.because(anyhow!("{place}{error}")))
 }
 
 /// Names the flags in an error that has no file.

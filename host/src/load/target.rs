@@ -7,21 +7,16 @@ use kperf_sim::{Sim, SimConfig};
 
 use crate::process::waiter::Waiter;
 
-/// What was chosen.
+/// The target as the user's flags name it.
 #[derive(Clone, Debug)]
 pub enum TargetChoice {
-    /// A server somewhere.
     Cluster(TargetSource),
     /// The simulator, started for this run.
     Sim(Box<SimConfig>),
 }
 
 impl TargetChoice {
-    /// Reads the credentials that a run will have, so that [`kperf_cluster::target::secrets`] knows them, as far as no program has to be
-    /// asked for them.
-    ///
-    /// # Errors
-    /// As of the resolution of the target.
+    /// Reads the run's credentials, so that [`kperf_cluster::target::secrets`] knows them. Runs no credential plugin.
     pub fn read_credentials(&self) -> anyhow::Result<()> {
         if let Self::Cluster(source) = self {
             kperf_cluster::kube_config(source)?;
@@ -31,24 +26,20 @@ impl TargetChoice {
 }
 
 /// A target that can be dialled.
-pub struct Resolved {
+pub struct RunTarget {
     /// For the engine, and for set-up, watches and clean-up, which are never part of a measured load.
     pub server: Target,
-    /// Where it came from; no secrets.
+    /// Names the kubeconfig's context or the flag, for messages. Holds no secrets.
     pub description: String,
-    /// What the user should know, though it is no error.
     pub warnings: Vec<String>,
-    /// The same in kube's words, for programs that are given a kubeconfig.
+    /// The same target as kube's configuration, for programs that are given a kubeconfig.
     pub config: kube::Config,
-    /// Serves as long as it lives.
+    /// The simulator stops when this is dropped.
     sim: Option<Sim>,
 }
 
-impl Resolved {
-    /// Its API, for calls that the waiter waits for. Connects to nothing yet.
-    ///
-    /// # Errors
-    /// The configuration cannot be used.
+impl RunTarget {
+    /// A client for the target's API, whose calls must run in `waiter`. It opens no connection yet.
     pub fn cluster(&self, waiter: &Waiter) -> anyhow::Result<Cluster> {
         let _within = waiter.enter();
         Cluster::new(&self.server).map_err(|error| anyhow!("{}: {error}", self.description))
@@ -61,34 +52,26 @@ impl Resolved {
     }
 }
 
-/// Resolves, starting the simulator if that is the target.
-///
-/// # Errors
-/// The message says what was looked at and what to do.
-pub fn resolve(choice: &TargetChoice) -> anyhow::Result<Resolved> {
-    let waiter = Waiter::new()?;
-    match choice {
-        TargetChoice::Cluster(source) => {
-            let resolved = waiter.wait(kperf_cluster::resolve(source))?;
-            Ok(Resolved {
-                server: resolved.target,
-                description: resolved.description,
-                warnings: resolved.warnings,
-                config: resolved.config,
-                sim: None,
-            })
-        }
+/// Reads kubeconfig and credentials, or starts the simulator.
+pub fn resolve(choice: &TargetChoice) -> anyhow::Result<RunTarget> {
+    let (source, sim) = match choice {
+        TargetChoice::Cluster(source) => (source.clone(), None),
         TargetChoice::Sim(config) => {
             let sim = Sim::start((**config).clone()).context("cannot start the simulator")?;
             let source = TargetSource::from_kubeconfig_text(&sim.kubeconfig())?;
-            let resolved = waiter.wait(kperf_cluster::resolve(&source))?;
-            Ok(Resolved {
-                server: resolved.target,
-                description: "the simulator in this process".to_owned(),
-                warnings: Vec::new(),
-                config: resolved.config,
-                sim: Some(sim),
-            })
+            (source, Some(sim))
         }
+    };
+    let mut resolved = Waiter::new()?.wait(kperf_cluster::resolve(&source))?;
+    if sim.is_some() {
+        resolved.description = "the simulator in this process".to_owned();
+        resolved.warnings.clear();
     }
+    Ok(RunTarget {
+        server: resolved.target,
+        description: resolved.description,
+        warnings: resolved.warnings,
+        config: resolved.config,
+        sim,
+    })
 }

@@ -27,7 +27,6 @@ pub struct Conclusion {
 
 /// Judges a run and makes its report. Each tolerance is a threshold for each pair, as a ratio to the reference: `pod
 /// within 10% of host` is kept from 0.9 on.
-#[must_use]
 pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Conclusion {
     let mut results = results(facts, run);
     let checks: Vec<net::Check> = limits
@@ -162,11 +161,11 @@ fn finding(check: &net::Check) -> Option<report::Finding> {
         }
         net::Outcome::Compared { .. } => return None,
     };
-    Some(report::Finding {
-        severity: severity.to_owned(),
-        code: code.to_owned(),
-        message: format!("{}: {}", title(check), verdict(check)),
-    })
+    Some(report::Finding::new(
+        severity,
+        code,
+        format!("{}: {}", title(check), verdict(check)),
+    ))
 }
 
 /// From the start to the end of the last task.
@@ -194,11 +193,11 @@ fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
     };
     samples(run, &mut results);
     for worker in &run.lost {
-        results.findings.push(report::Finding {
-            severity: "error".to_owned(),
-            code: "network/worker-lost".to_owned(),
-            message: format!("worker {worker} was lost and did not come back"),
-        });
+        results.findings.push(report::Finding::new(
+            "error",
+            "network/worker-lost",
+            format!("worker {worker} was lost and did not come back"),
+        ));
     }
     results
 }
@@ -262,16 +261,16 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
         results
             .metrics
             .push(metric("network_error", 1.0, "", &labels));
-        results.findings.push(report::Finding {
-            severity: "error".to_owned(),
-            code: format!("network/{}", error.class),
-            message: format!(
+        results.findings.push(report::Finding::new(
+            "error",
+            &format!("network/{}", error.class),
+            format!(
                 "{client} → {server}{}: {}: {}",
                 by(path, variant),
                 error.class,
                 error.message
             ),
-        });
+        ));
     }
 }
 

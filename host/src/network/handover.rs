@@ -43,7 +43,6 @@ impl ProgressSender {
 
 impl ProgressPublisher {
     /// Needs a tokio runtime.
-    #[must_use]
     pub fn start(store: Store) -> Self {
         let store = ProgressStore(store);
         let (news, heard) = watch::channel(News::None);
@@ -55,7 +54,6 @@ impl ProgressPublisher {
         }
     }
 
-    #[must_use]
     pub fn sender(&self) -> ProgressSender {
         ProgressSender(self.news.clone())
     }

@@ -156,7 +156,6 @@ impl Measurement {
     }
 
     /// As JSON, which [`Measurement::parse`] reads.
-    #[must_use]
     pub fn to_text(&self) -> String {
         // Strings, numbers and lists can always be written.
         serde_json::to_string_pretty(self).unwrap_or_default()
@@ -277,7 +276,6 @@ impl Measurement {
 impl Prepared {
     /// Options for an orchestrator on this machine, with its state in `directory`. Callers change them for other
     /// places.
-    #[must_use]
     pub fn options(&self, workers: usize, directory: &Path) -> OrchestratorOptions {
         OrchestratorOptions {
             listen: ([127, 0, 0, 1], 0).into(),
@@ -329,7 +327,6 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Faile
 }
 
 /// The name of a tool in results.
-#[must_use]
 pub fn result_name(plugin: &Plugin) -> String {
     plugin.info().name.replace('_', "-")
 }

@@ -3,7 +3,6 @@
 use kperf_network::orchestrator::Progress;
 
 /// None for events that need no line.
-#[must_use]
 pub fn progress_line(progress: Progress<'_>) -> Option<String> {
     Some(match progress {
         Progress::Registered { workers, expected } => format!("{workers} of {expected} workers"),

@@ -16,7 +16,6 @@ type Key<'a> = (&'a str, &'a str, &'a str, &'a str);
 
 /// The main metric as a matrix of pairs, one for each path and variant. Then the nodes of the workers, if there are
 /// several.
-#[must_use]
 pub fn table(run: &net::NetworkRun) -> Page {
     let summaries = run.summaries();
     let cells = Cells::of(run, &summaries);
@@ -54,7 +53,6 @@ struct Cells<'a>(HashMap<Key<'a>, Cell<'a>>);
 struct Cell<'a> {
     main: Option<&'a net::Summary>,
     error: Option<&'a net::ToolError>,
-    /// Number of failed samples.
     failed: usize,
 }
 

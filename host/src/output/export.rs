@@ -34,13 +34,12 @@ pub struct ExportTarget {
 
 impl ExportTarget {
     pub fn check(&self) -> Result<(), Failed> {
-        self.destination.check().map_err(|failure| Failed {
-            exit: Exit::Usage,
-            error: anyhow!(
+        self.destination.check().map_err(|failure| {
+            Exit::Usage.because(anyhow!(
                 "{}: {}; name another place",
                 kperf_text::flag("--output", &self.name),
                 failure.message
-            ),
+            ))
         })
     }
 }
@@ -61,7 +60,6 @@ enum Message {
     Finish(Box<report::Report>, Vec<report::Report>),
 }
 
-/// The running exporters of a run.
 pub struct Exports {
     messages: mpsc::UnboundedSender<Message>,
     thread: Option<std::thread::JoinHandle<Delivered>>,
@@ -99,7 +97,6 @@ impl Exports {
     }
 
     /// True if an exporter writes to standard output: text for people goes to standard error then.
-    #[must_use]
     pub fn are_on_stdout(&self) -> bool {
         self.are_on_stdout
     }

@@ -69,7 +69,6 @@ impl Live {
     }
 
     /// True if there are no bars.
-    #[must_use]
     pub fn is_plain(&self) -> bool {
         !self.on_terminal
     }

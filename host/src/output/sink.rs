@@ -91,7 +91,6 @@ impl Destination {
         }
     }
 
-    #[must_use]
     pub fn is_stdout(&self) -> bool {
         matches!(self, Self::Stdout)
     }

@@ -76,7 +76,14 @@ impl Exit {
         }
     }
 
-    #[must_use]
+    /// A failure that ends the program with this code.
+    pub fn because(self, error: impl Into<anyhow::Error>) -> Failed {
+        Failed {
+            exit: self,
+            error: error.into(),
+        }
+    }
+
     pub fn table() -> String {
         let mut text = String::from("Exit codes:\n");
         for (exit, meaning) in Exit::TABLE {
@@ -143,10 +150,7 @@ impl From<LaunchError> for Failed {
                 Exit::Failure
             }
         };
-        Self {
-            exit,
-            error: error.into(),
-        }
+        exit.because(error)
     }
 }
 
@@ -156,10 +160,7 @@ pub trait OrExit<T> {
 
 impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
     fn or_exit(self, exit: Exit) -> Result<T, Failed> {
-        self.map_err(|error| Failed {
-            exit,
-            error: error.into(),
-        })
+        self.map_err(|error| exit.because(error))
     }
 }
 

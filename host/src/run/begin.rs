@@ -9,7 +9,7 @@ use kperf_runtime::Plugin;
 use crate::{
     load::{
         access, run_id,
-        target::{self, Resolved},
+        target::{self, RunTarget},
     },
     output::{export::Exports, live::Live},
     process::exit::{Exit, Failed, OrExit as _},
@@ -21,7 +21,7 @@ pub struct Run {
     pub id: String,
     pub seed: u64,
     pub start: SystemTime,
-    pub target: Resolved,
+    pub target: RunTarget,
     /// Without outputs, which are open in `exports`.
     pub job: Job,
     pub exports: Exports,
@@ -59,7 +59,6 @@ impl Run {
     }
 
     /// Facts for the report. `environment` is added to the facts about machine and target.
-    #[must_use]
     pub fn facts<'a>(
         &self,
         plugins: impl Iterator<Item = &'a Plugin>,
@@ -83,7 +82,6 @@ impl Run {
     }
 }
 
-#[must_use]
 pub fn environment(target: &str) -> Vec<(String, String)> {
     let mut facts = vec![
         ("target".to_owned(), target.to_owned()),
@@ -104,7 +102,6 @@ pub fn environment(target: &str) -> Vec<(String, String)> {
 }
 
 /// Without duplicates.
-#[must_use]
 pub fn plugin_uses<'a>(plugins: impl Iterator<Item = &'a Plugin>) -> Vec<report::Plugin> {
     let mut uses: Vec<report::Plugin> = Vec::new();
     for plugin in plugins {

@@ -23,11 +23,11 @@ pub struct Finished {
 }
 
 impl Run {
-    /// Judges and delivers the report `whole`. Prometheus is asked about the time from `begin` to `end`.
+    /// Judges and delivers the report. Prometheus is asked about the time from `begin` to `end`.
     #[must_use]
     pub fn finish(
         self,
-        mut whole: Report,
+        mut report: Report,
         (begin, end): (SystemTime, SystemTime),
         circumstances: &Circumstances,
         stop: &Stop,
@@ -36,11 +36,11 @@ impl Run {
         let answers = self.job.prometheus.map_or_else(Default::default, |source| {
             source.about_run(begin, end, stop, |text| live.say(text))
         });
-        prometheus::add_answers_and_judge(&mut whole, &self.job.thresholds, answers);
-        let (requests, metrics) = (whole.overall.sent, whole.metrics.clone());
+        prometheus::add_answers_and_judge(&mut report, &self.job.thresholds, answers);
+        let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
         Finished {
-            exit: deliver(whole, circumstances, self.exports, on_stderr),
+            exit: deliver(report, circumstances, self.exports, on_stderr),
             requests,
             metrics,
         }
@@ -50,14 +50,14 @@ impl Run {
 /// Gives a judged report its answer, prints the summary, and hands the report to the exporters.
 #[must_use]
 pub fn deliver(
-    mut whole: Report,
+    mut report: Report,
     circumstances: &Circumstances,
     exports: Exports,
     on_stderr: bool,
 ) -> Exit {
-    let exit = Exit::from(answer::give(&mut whole, circumstances));
-    let text = kperf_results::terminal::render(&whole);
-    let delivered = exports.finish(whole);
+    let exit = Exit::from(answer::give(&mut report, circumstances));
+    let text = kperf_results::terminal::render(&report);
+    let delivered = exports.finish(report);
     let is_printed = terminal::summary(&text, on_stderr);
     let is_delivered = delivered.say();
     match exit {

@@ -20,7 +20,7 @@ use super::Run;
 use crate::{
     load::{
         access, first_look,
-        phases::{PhaseRunner, PhaseSpec, Watcher},
+        phases::{PhaseListener, PhaseRunner, PhaseSpec},
         target::TargetChoice,
     },
     output::{export::Feed, live::Live},
@@ -96,14 +96,14 @@ pub fn run_load_with(
         load = load.classified(Arc::clone(&classes));
     }
     let mut load = load.starting_at(agreed);
-    let mut watcher = Progress {
+    let mut listener = Progress {
         live: &mut live,
         feed: run.exports.feed(),
         observer: observer.as_ref(),
     };
     let begin = SystemTime::now();
     let (phases, timed_out_after) = within(run.job.timeout, stop, || {
-        load.run(specs, stop, &mut watcher)
+        load.run(specs, stop, &mut listener)
     });
     let end = SystemTime::now();
     // The time limit is for the load. Server and Prometheus are then asked in full, as after any other load.
@@ -124,8 +124,8 @@ pub fn run_load_with(
     let plugins = specs.iter().flat_map(|spec| &spec.entries);
     let facts = run.facts(plugins.map(|entry| &*entry.plugin), environment);
     let needed = access::needed_elsewhere(&gate.noted());
-    let whole = whole(&facts, &phases, server, needed, timed_out_after);
-    let finished = run.finish(whole, (begin, end), &Circumstances::default(), stop, &live);
+    let report = build_report(&facts, &phases, server, needed, timed_out_after);
+    let finished = run.finish(report, (begin, end), &Circumstances::default(), stop, &live);
     Ok(finished.exit)
 }
 
@@ -158,7 +158,7 @@ fn connect(
     )
 }
 
-fn whole(
+fn build_report(
     facts: &RunFacts,
     phases: &[MeasuredPhase],
     server: ServerResults,
@@ -169,25 +169,25 @@ fn whole(
         metrics: server.metrics,
         ..Results::default()
     };
-    let mut whole = measured::report(facts, phases, results);
+    let mut report = measured::report(facts, phases, results);
     // The client's findings come first: a refusal of all requests explains a refusal of the metrics.
-    whole.findings.extend(server.findings);
-    whole.findings.extend(needed);
+    report.findings.extend(server.findings);
+    report.findings.extend(needed);
     // The load may have completed in the moment of its time limit.
-    let timed_out_after = timed_out_after.filter(|_| whole.ended != "completed");
-    whole.findings.extend(timed_out_after.map(timed_out));
-    whole
+    let timed_out_after = timed_out_after.filter(|_| report.ended != "completed");
+    report.findings.extend(timed_out_after.map(timed_out));
+    report
 }
 
 fn timed_out(timeout: Duration) -> report::Finding {
-    report::Finding {
-        severity: "error".to_owned(),
-        code: TIMED_OUT.to_owned(),
-        message: format!(
+    report::Finding::new(
+        "error",
+        TIMED_OUT,
+        format!(
             "the load was ended after {:.0} s, the limit of --timeout",
             timeout.as_secs_f64()
         ),
-    }
+    )
 }
 
 /// Stops a load that takes longer than `timeout`, as a signal does. Requests in flight get [`GRACE`]. Returns the
@@ -225,7 +225,7 @@ struct Progress<'a> {
     observer: Option<&'a Observer>,
 }
 
-impl Watcher for Progress<'_> {
+impl PhaseListener for Progress<'_> {
     fn begin(&mut self, plan: &PhasePlan) {
         self.live.begin(plan);
     }

@@ -32,7 +32,6 @@ static CLEANED: Mutex<Option<String>> = Mutex::new(None);
 pub struct CleanUp(());
 
 impl CleanUp {
-    #[must_use]
     pub fn of(run: &str) -> Self {
         *CLEANED.lock() = Some(run.to_owned());
         Self(())
@@ -62,7 +61,6 @@ pub fn install(stop: &Stop) {
     });
 }
 
-#[must_use]
 pub fn is_asked() -> bool {
     ASKED.load(Ordering::Relaxed)
 }

@@ -97,12 +97,10 @@ impl LocalTarget {
         Ok(Observer::begin(&resolved.server, in_process, when))
     }
 
-    #[must_use]
     pub fn is_simulator(&self) -> bool {
         self.sim.is_some()
     }
 
-    #[must_use]
     pub fn choice(&self) -> &TargetChoice {
         &self.choice
     }
@@ -193,7 +191,6 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
 
 impl Locally {
     /// In the order of the runners.
-    #[must_use]
     pub fn process_ids(&self) -> Vec<u32> {
         self.runners
             .iter()
@@ -323,7 +320,8 @@ impl Locally {
                     format!("{status}: {words}")
                 };
                 let name = format!("{}-{index}", self.plan.name);
-                (index, (name, node.clone(), why))
+                let node = node.clone();
+                (index, super::outcome::MissingRunner { name, node, why })
             })
             .collect()
     }

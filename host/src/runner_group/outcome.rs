@@ -10,13 +10,12 @@ use kperf_results::merge::{Judged, LINES, Merger, Options};
 use kperf_results::threshold::ThresholdSpec;
 use kperf_text as text;
 
+pub(super) use kperf_pods::group::MissingRunner;
+
 use crate::process::exit::{Exit, Failed, OrExit as _};
 
 /// Clocks are read to half a second; a larger difference is a real one.
 const CLOCKS_APART_MS: u64 = 2_000;
-
-/// A runner without a report: its name, its node, and the reason.
-pub(super) type MissingRunner = (String, String, String);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
@@ -135,7 +134,7 @@ impl Gathering {
             (_, false) => "has no report yet",
         };
         let (name, node, why) = match known {
-            Some((name, node, why)) => (
+            Some(MissingRunner { name, node, why }) => (
                 name.clone(),
                 node.clone(),
                 format!("{ended}: {}", text::line(why)),
@@ -172,14 +171,11 @@ impl Gathering {
         let clocks = differing(&self.clocks);
         let report = self.merger.finish().map(|merged| {
             let mut report = merged.judge(&thresholds, LINES);
-            report
-                .report
-                .findings
-                .extend(clocks.iter().map(|text| Finding {
-                    severity: "warning".to_owned(),
-                    code: "runner-group/clocks".to_owned(),
-                    message: text.clone(),
-                }));
+            report.report.findings.extend(
+                clocks
+                    .iter()
+                    .map(|text| Finding::new("warning", "runner-group/clocks", text.clone())),
+            );
             report
         });
         Outcome {

@@ -27,7 +27,6 @@ pub enum Placement {
 }
 
 impl Placement {
-    #[must_use]
     pub fn options(&self) -> GroupOptions {
         match self {
             Self::Locally(_) => GroupOptions::default(),
@@ -48,13 +47,11 @@ impl Placement {
     }
 
     /// True if the runners load a simulator that was started for them.
-    #[must_use]
     pub fn is_simulator(&self) -> bool {
         matches!(self, Self::Locally(target) if target.is_simulator())
     }
 
     /// For reports.
-    #[must_use]
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Locally(_) => "local",

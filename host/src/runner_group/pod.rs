@@ -157,14 +157,11 @@ fn measure(
     live: Live,
 ) -> Result<Exit, Failed> {
     if runner.index >= plan.count {
-        return Err(Failed {
-            exit: Exit::Usage,
-            error: anyhow!(
-                "there is no runner {} in a group of {}",
-                runner.index,
-                plan.count
-            ),
-        });
+        return Err(Exit::Usage.because(anyhow!(
+            "there is no runner {} in a group of {}",
+            runner.index,
+            plan.count
+        )));
     }
     let (job, specs) = own_job(runner, plan, &live)?;
     mail.clock_ahead_ms = waiter.wait(store.clock_ahead_ms());

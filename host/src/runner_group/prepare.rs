@@ -250,7 +250,6 @@ fn account_grants(
 
 impl Group {
     /// Also the label of all objects of the group.
-    #[must_use]
     pub fn run(&self) -> &RunId {
         &self.run
     }

@@ -116,13 +116,10 @@ impl Running {
             }
             () = &mut has_begun => begun(),
             () = tokio::time::sleep(BEGINS_WITHIN) => {
-                return Err(Failed {
-                    exit: Exit::Failure,
-                    error: anyhow!(
+                return Err(Exit::Failure.because(anyhow!(
                         "runner group {name} has not begun within {} minutes",
                         BEGINS_WITHIN.as_secs() / 60
-                    ),
-                });
+                    )));
             }
         }
         over.await
@@ -202,11 +199,8 @@ async fn end_pods(cluster: &Cluster, group: &Found) -> Result<(), Failed> {
     let what = || format!("ending the runners of group {}", group.name);
     let ended = async {
         let pods = cluster.kind("v1", "Pod").await?;
-        let scope = Scope {
-            namespace: group.namespace.clone(),
-            label_selector: format!("{GROUP_LABEL}={}", group.name),
-            ..Scope::default()
-        };
+        let scope =
+            Scope::namespace(&group.namespace).labels(format!("{GROUP_LABEL}={}", group.name));
         cluster
             .delete_collection(&pods, &scope, &DeleteOptions::default())
             .await
@@ -246,21 +240,18 @@ pub async fn start_in_cluster(
             },
         }),
         Err((error, clean)) if clean.is_complete() => Err(error.into()),
-        Err((error, clean)) => Err(Failed {
-            exit: Exit::LeftBehind,
-            error: anyhow!(
-                "{error}; and of run {} there are {} objects left: {}",
-                spec.run,
-                clean.left_count,
-                clean
-                    .left
-                    .iter()
-                    .map(ToString::to_string)
-                    .chain(clean.errors.iter().cloned())
-                    .collect::<Vec<_>>()
-                    .join("; ")
-            ),
-        }),
+        Err((error, clean)) => Err(Exit::LeftBehind.because(anyhow!(
+            "{error}; and of run {} there are {} objects left: {}",
+            spec.run,
+            clean.left_count,
+            clean
+                .left
+                .iter()
+                .map(ToString::to_string)
+                .chain(clean.errors.iter().cloned())
+                .collect::<Vec<_>>()
+                .join("; ")
+        ))),
     }
 }
 

@@ -96,7 +96,6 @@ fn decoded(text: &str) -> String {
 
 impl SpecUri {
     /// The name of a group whose file does not have one: from the name of the file or ConfigMap.
-    #[must_use]
     pub fn default_name(&self) -> String {
         let stem = match self {
             Self::File(path) => path.file_stem().unwrap_or_default().to_string_lossy(),

@@ -39,7 +39,6 @@ impl Classes {
 }
 
 /// Classifies requests as they pass. Each series is looked at once in a batch, not each request.
-#[must_use]
 pub fn classified(inner: SourceFactory, classes: Arc<Classes>) -> SourceFactory {
     Arc::new(move |shard| {
         let source = inner(shard)?;

@@ -117,7 +117,6 @@ enum Order {
 
 impl Observer {
     /// Returns at once, while the first scrape begins. None with [`ServerMetrics::Off`].
-    #[must_use]
     pub fn begin(target: &Target, in_process: bool, when: ServerMetrics) -> Option<Self> {
         let every = match when {
             ServerMetrics::Off => return None,
@@ -187,7 +186,6 @@ impl Observer {
     }
 
     /// Takes the last scrape, with a short time limit if the run is being stopped.
-    #[must_use]
     pub fn finish(mut self, stop: &Stop) -> Observed {
         self.ready();
         let limit = stop.is_stopped().then_some(IN_HASTE);

@@ -73,7 +73,6 @@ impl Source {
 
     /// Waits until Prometheus has scraped once more after the run, then sends all queries. The window is one scrape
     /// interval wider on each side, so that it holds the values before and after.
-    #[must_use]
     pub fn about_run(
         &self,
         start: SystemTime,
@@ -156,16 +155,16 @@ pub fn add_answers_and_judge(whole: &mut Report, limits: &[ThresholdSpec], answe
     let warned = threshold::evaluate(whole, &answers.warnings);
     whole.metrics.truncate(reported);
     for missed in warned.into_iter().filter(|threshold| !threshold.passed) {
-        whole.findings.push(Finding {
-            severity: "warning".to_owned(),
-            code: "prometheus/limit".to_owned(),
-            message: format!(
+        whole.findings.push(Finding::new(
+            "warning",
+            "prometheus/limit",
+            format!(
                 "{}: {}",
                 missed.expression,
                 missed
                     .measured
                     .map_or_else(|| "no values".to_owned(), |value| format!("was {value}"))
             ),
-        });
+        ));
     }
 }

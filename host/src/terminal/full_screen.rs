@@ -96,7 +96,6 @@ pub(super) fn keep(lines: &str) -> bool {
 }
 
 /// The last lines that wait for the end of the picture.
-#[must_use]
 pub fn last_said(count: usize) -> Vec<String> {
     let held = HELD.lock();
     let said = held.as_ref().map_or("", |held| &held.said);

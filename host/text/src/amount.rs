@@ -43,13 +43,11 @@ pub struct Amount {
 
 impl Amount {
     /// `unit` is one that reports use: `seconds`, `bytes`, `ratio`, `bits-per-second`, …
-    #[must_use]
     pub fn new(value: f64, unit: &str) -> Self {
         Self::rounded(value, None, unit, 0)
     }
 
     /// Uses enough digits to distinguish the value from `other`, because a limit may be missed by very little.
-    #[must_use]
     pub fn beside(value: f64, other: f64, unit: &str) -> Self {
         let shown = |value, more| Self::rounded(value, None, unit, more);
         let more = (0..=MOST_MORE).find(|more| shown(value, *more) != shown(other, *more));
@@ -58,7 +56,6 @@ impl Amount {
 
     /// A value with half the width of its confidence interval, such as `10.5 ±0.4 Gbit/s`. The larger of the two
     /// determines the unit, and there are enough digits to show at least one digit of the half width.
-    #[must_use]
     pub fn with_interval(value: f64, half: Option<f64>, unit: &str) -> Self {
         Self::rounded(value, half, unit, 0)
     }
@@ -112,19 +109,16 @@ impl fmt::Display for Amount {
 }
 
 /// Formats a time in nanoseconds, such as `2.65s`.
-#[must_use]
 pub fn time(ns: u64) -> String {
     seconds(ns as f64 / 1e9)
 }
 
 /// Formats a time in seconds, such as `2.65s`.
-#[must_use]
 pub fn seconds(seconds: f64) -> String {
     Amount::new(seconds, "seconds").to_string()
 }
 
 /// Formats bytes with a binary unit, such as `1.50KiB`.
-#[must_use]
 pub fn bytes(bytes: u64) -> String {
     Amount::new(bytes as f64, "bytes").to_string()
 }

@@ -39,11 +39,7 @@ pub enum NotText {
     #[error(
         "is no text: byte {byte:#04x} in line {line}; if it is one, a part of it was written in another encoding"
     )]
-    Binary {
-        /// The control character.
-        byte: u8,
-        line: usize,
-    },
+    Binary { byte: u8, line: usize },
 }
 
 /// Decodes UTF-8, and UTF-16 if it has a byte-order mark or can be recognised with certainty. All lines end in `\n`

@@ -58,7 +58,6 @@ impl Kind {
         self
     }
 
-    #[must_use]
     pub const fn max_bytes(self) -> u64 {
         self.max_mib << 20
     }
@@ -116,7 +115,6 @@ pub fn read_from(file: impl Read + Send, kind: Kind) -> Result<String, Problem> 
     Ok(text)
 }
 
-/// Reads the decompressed bytes of a file.
 pub fn bytes(file: impl Read + Send, kind: Kind) -> Result<Vec<u8>, Problem> {
     let mut bytes = Vec::new();
     let mut most = unpacked(file)?.take(kind.max_bytes() + 1);

@@ -20,7 +20,6 @@ pub use markdown::markdown;
 pub use shell::{flag, word};
 
 /// Replaces invisible characters, and control characters except for newlines and tabs.
-#[must_use]
 pub fn printable(text: &str) -> String {
     text.replace("\r\n", "\n")
         .chars()
@@ -33,7 +32,6 @@ pub fn printable(text: &str) -> String {
 }
 
 /// Makes a text printable on a single line: newlines (with surrounding spaces) and tabs become a space.
-#[must_use]
 pub fn line(text: &str) -> String {
     let text = printable(text).replace('\t', " ");
     let mut lines = text.split('\n');
@@ -47,7 +45,6 @@ pub fn line(text: &str) -> String {
 }
 
 /// A single line without spaces at its ends, cut to at most `max_bytes` without splitting a character.
-#[must_use]
 pub fn one_line(text: &str, max_bytes: usize) -> String {
     let text = text.trim();
     // Cut the text first, because a plugin may send megabytes.
@@ -62,7 +59,6 @@ pub fn one_line(text: &str, max_bytes: usize) -> String {
 }
 
 /// Applies [`line()`] to all texts and keys in a JSON value, for example in a plugin's schema.
-#[must_use]
 pub fn value(value: &Value) -> Value {
     match value {
         Value::String(text) => line(text).into(),
@@ -76,7 +72,6 @@ pub fn value(value: &Value) -> Value {
 }
 
 /// An error with its causes, because many libraries name only in the innermost one what happened.
-#[must_use]
 pub fn with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -118,7 +113,6 @@ impl Page {
         self.0.push('\n');
     }
 
-    #[must_use]
     pub fn into_text(self) -> String {
         self.0
     }

@@ -2,7 +2,6 @@
 
 /// Escapes a text for a paragraph, a list or a table cell. Words that could be markup become code spans, because GitHub
 /// recognises mentions, issues, emoji and addresses even if their characters are escaped.
-#[must_use]
 pub fn markdown(text: &str) -> String {
     // A code span may contain backticks, if it is enclosed by more of them than occur in a row.
     let longest = text

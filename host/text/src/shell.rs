@@ -6,7 +6,6 @@ use std::fmt;
 use super::is_unprintable;
 
 /// A flag with its value, such as `--allow sh` or `--output 'a b.json'`.
-#[must_use]
 pub fn flag(name: &str, value: impl fmt::Display) -> String {
     let value = value.to_string();
     // After a space, a value that begins with `-` would be taken for another flag.
@@ -15,7 +14,6 @@ pub fn flag(name: &str, value: impl fmt::Display) -> String {
 }
 
 /// A single word of a command, quoted if necessary.
-#[must_use]
 pub fn word(text: impl fmt::Display) -> String {
     // Terminals interpret control characters even in quotes: a pasted Ctrl-C would end the quoted text.
     let text = text.to_string().replace(is_unprintable, "\u{fffd}");

@@ -25,7 +25,6 @@ pub struct OrchestratorOptions {
     pub main_metric: String,
     /// Pairs of workers and paths to measure.
     pub selection: Selection,
-    /// Number of workers to wait for.
     pub workers: usize,
     /// How often every pair is measured.
     pub samples: u32,

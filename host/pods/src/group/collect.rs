@@ -1,38 +1,23 @@
 //! Collects the results of a group's runners.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, SystemTime, UNIX_EPOCH},
-};
+use std::collections::BTreeMap;
 
 use kperf_cluster::{
-    api::{Cluster, Scope},
+    api::{Cluster, json::text_of},
     track::trouble::trouble,
 };
-use kperf_load::Stop;
-use serde_json::Value;
-use tokio::{task::JoinSet, time::Instant};
+use tokio::task::JoinSet;
 
-use super::{
-    objects::GROUP_LABEL,
-    plan::Plan,
-    status::{State, Status, statuses},
-};
+use super::{plan::Plan, wait::pods};
 use crate::{
-    create::list,
     error::LaunchError,
-    mail::{Mail, MailState, Start},
-    manifest::text,
-    store::{ClusterStore, Store, StoreError},
+    mail::{Mail, MailState},
+    store::{Store, StoreError},
 };
 
 /// Reports fetched at the same time; also limits how many are in memory.
 const PARALLEL: u32 = 16;
-/// Pause between two checks of a group.
-const POLL: Duration = Duration::from_millis(500);
-/// Pause between two reads of events, while a Job has no pods.
-const EVENTS: Duration = Duration::from_secs(5);
-const TOO_LATE: Duration = Duration::from_secs(5);
+/// Annotation of a Job's pod with the runner's number.
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -70,7 +55,7 @@ pub async fn collect(
         let mut fetching: JoinSet<Result<Runner, StoreError>> = JoinSet::new();
         for index in first..next {
             let store = store.clone();
-            fetching.spawn(async move { one(&store, index).await });
+            fetching.spawn(async move { fetch_runner(&store, index).await });
         }
         let mut batch = BTreeMap::new();
         while let Some(fetched) = fetching.join_next().await {
@@ -83,7 +68,7 @@ pub async fn collect(
     Ok(())
 }
 
-async fn one(store: &Store, index: u32) -> Result<Runner, StoreError> {
+async fn fetch_runner(store: &Store, index: u32) -> Result<Runner, StoreError> {
     let unknown = |end| Runner {
         index,
         name: String::new(),
@@ -97,7 +82,7 @@ async fn one(store: &Store, index: u32) -> Result<Runner, StoreError> {
         Err(error) if error.is_of_one => return Ok(unknown(End::Failed(error.to_string()))),
         Err(error) => return Err(error),
     };
-    let end = end(store, index, &mail, first_part).await;
+    let end = fetch_end(store, index, &mail, first_part).await;
     Ok(Runner {
         index,
         name: mail.name,
@@ -107,7 +92,7 @@ async fn one(store: &Store, index: u32) -> Result<Runner, StoreError> {
     })
 }
 
-async fn end(store: &Store, index: u32, mail: &Mail, first_part: Option<Vec<u8>>) -> End {
+async fn fetch_end(store: &Store, index: u32, mail: &Mail, first_part: Option<Vec<u8>>) -> End {
     match mail.state {
         MailState::Done => match store.report(index, mail, first_part).await {
             Ok(report) => End::Reported(report),
@@ -118,173 +103,32 @@ async fn end(store: &Store, index: u32, mail: &Mail, first_part: Option<Vec<u8>>
     }
 }
 
-/// Finds out why runners are missing: name, node and reason of their failed pods.
+/// A runner without a report.
+#[derive(Debug)]
+pub struct MissingRunner {
+    pub name: String,
+    pub node: String,
+    pub why: String,
+}
+
+/// Finds out from their failed pods why runners are missing, by their numbers.
 pub async fn why_missing(
     cluster: &Cluster,
     namespace: &str,
     group: &str,
-) -> Result<BTreeMap<u32, (String, String, String)>, LaunchError> {
+) -> Result<BTreeMap<u32, MissingRunner>, LaunchError> {
     let pods = pods(cluster, namespace, group, "status.phase=Failed").await?;
-    Ok(pods
-        .iter()
-        .filter_map(|pod| {
-            let index = pod["metadata"]["annotations"][INDEX]
-                .as_str()?
-                .parse()
-                .ok()?;
-            let trouble = trouble(pod)?;
-            let why = if trouble.message.is_empty() {
-                trouble.reason.clone()
-            } else {
-                format!("{}: {}", trouble.reason, trouble.message)
-            };
-            Some((index, (trouble.pod, text(&pod["spec"]["nodeName"]), why)))
-        })
-        .collect())
-}
-
-/// The latest event about a pod that the Job could not create. None if events cannot be read, as they only explain a
-/// problem.
-async fn why_not_made(cluster: &Cluster, namespace: &str, group: &str) -> Option<String> {
-    let scope = Scope {
-        namespace: namespace.to_owned(),
-        label_selector: String::new(),
-        field_selector: format!(
-            "involvedObject.kind=Job,involvedObject.name={group},reason=FailedCreate"
-        ),
-    };
-    let events = list(cluster, ("v1", "Event"), &scope, "reading events").await;
-    newest_failure(&events.ok()?)
-}
-
-fn newest_failure(events: &[Value]) -> Option<String> {
-    let at = |event: &Value| {
-        let first = ["lastTimestamp", "eventTime"].into_iter();
-        let mut times = first.map(|key| text(&event[key]));
-        let made = text(&event["metadata"]["creationTimestamp"]);
-        times.find(|time| !time.is_empty()).unwrap_or(made)
-    };
-    let failures = events
-        .iter()
-        .filter(|event| event["reason"] == "FailedCreate");
-    let newest = failures.max_by_key(|event| at(event))?;
-    Some(format!(
-        "no pod can be made: {}: {}",
-        text(&newest["reason"]),
-        text(&newest["message"])
-    ))
-}
-
-async fn pods(
-    cluster: &Cluster,
-    namespace: &str,
-    group: &str,
-    field_selector: &str,
-) -> Result<Vec<Value>, LaunchError> {
-    let scope = Scope {
-        namespace: namespace.to_owned(),
-        label_selector: format!("{GROUP_LABEL}={group}"),
-        field_selector: field_selector.to_owned(),
-    };
-    let what = format!("looking at the pods of runner group {group}");
-    list(cluster, ("v1", "Pod"), &scope, &what).await
-}
-
-/// Waits until all runners of a group have ended or reported. Runners that missed the start are ignored, as they no
-/// longer run, and may never have had a pod. `within` is the time limit; none = no limit. `say` is called with each
-/// change, and with problems that keep pods from running.
-pub async fn finished(
-    cluster: &Cluster,
-    namespace: &str,
-    group: &str,
-    within: Option<Duration>,
-    stop: &Stop,
-    say: &(dyn Fn(&str) + Sync),
-) -> Result<Status, LaunchError> {
-    let deadline = within.map(|within| Instant::now() + within);
-    let store = ClusterStore::new(cluster.clone(), namespace, group, stop.clone());
-    let mut said = String::new();
-    let mut troubled = String::new();
-    let mut next_events = Instant::now();
-    loop {
-        if stop.is_stopped() {
-            return Err(LaunchError::Stopped);
-        }
-        let found = kperf_cluster::api::patiently(stop, || async {
-            match statuses(cluster, namespace, Some(group)).await {
-                Err(LaunchError::Api { failure, .. }) => Err(failure),
-                other => Ok(other),
-            }
-        })
-        .await
-        .map_err(LaunchError::api("asking how far a runner group is"))??;
-        let Some(status) = found.into_iter().next() else {
-            return Err(StoreError::new(
-                format!("runner group {group}"),
-                format!("there is none of that name in {namespace}"),
-            )
-            .into());
+    let missing = pods.iter().filter_map(|pod| {
+        let index = pod["metadata"]["annotations"][INDEX].as_str()?;
+        let trouble = trouble(pod)?;
+        let why = match &*trouble.message {
+            "" => trouble.reason,
+            message => format!("{}: {message}", trouble.reason),
         };
-        let news = format!(
-            "{group}: {} of {} runners ready, {} reported, {} failed",
-            status.ready, status.count, status.reported, status.failed
-        );
-        if news != said {
-            say(&news);
-            said = news;
-        }
-        if status.state == State::Finished || status.reported == status.count {
-            return Ok(status);
-        }
-        let (ready, count) = (status.ready, status.count);
-        if 0 < ready && ready < count && status.at_work == 0 && is_past(store.start().await?) {
-            return Ok(status);
-        }
-        if status.ready + status.failed < status.count {
-            let pending = pods(cluster, namespace, group, "status.phase=Pending").await?;
-            let mut found = pending
-                .iter()
-                .find_map(trouble)
-                .map(|trouble| trouble.to_string());
-            if found.is_none()
-                && pending.is_empty()
-                && status.ready == 0
-                && Instant::now() >= next_events
-            {
-                next_events = Instant::now() + EVENTS;
-                found = why_not_made(cluster, namespace, group).await;
-            }
-            if let Some(found) = found {
-                let text = format!("{group}: {found}");
-                if text != troubled {
-                    say(&text);
-                    troubled = text;
-                }
-            }
-        }
-        if deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-            return Err(LaunchError::TimedOut {
-                what: format!("runner group {group}"),
-                last: if troubled.is_empty() {
-                    said
-                } else {
-                    format!("{said}; {troubled}")
-                },
-            });
-        }
-        tokio::select! {
-            () = stop.stopped() => {}
-            () = tokio::time::sleep(POLL) => {}
-        }
-    }
-}
-
-/// True if the start is so long ago that no runner can still join, even if its clock is wrong.
-fn is_past(start: Option<Start>) -> bool {
-    let now = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .unwrap_or_default();
-    start.is_some_and(|start| Duration::from_micros(start.start_unix_us) + TOO_LATE < now)
+        let (name, node) = (trouble.pod, text_of(&pod["spec"]["nodeName"]));
+        Some((index.parse().ok()?, MissingRunner { name, node, why }))
+    });
+    Ok(missing.collect())
 }
 
 #[cfg(test)]

@@ -138,8 +138,8 @@ async fn check_account(
             namespace: spec.namespace.clone(),
         }),
         // Users may be allowed to use an account that they cannot read.
-        Ok(_) => Ok(()),
         Err(failure) if failure.code == Code::Forbidden => Ok(()),
+        Ok(_) => Ok(()),
         Err(failure) => Err(LaunchError::api(format!(
             "looking for service account {account}"
         ))(failure)),
@@ -203,11 +203,9 @@ pub struct Found {
 
 /// The groups in a namespace, sorted by name.
 pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<Found>, LaunchError> {
-    let scope = Scope {
-        namespace: namespace.to_owned(),
-        label_selector: format!("{PART_LABEL}={PLAN_PART},{GROUP_LABEL},{RUN_LABEL}"),
-        ..Scope::default()
-    };
+    let scope = Scope::namespace(namespace).labels(format!(
+        "{PART_LABEL}={PLAN_PART},{GROUP_LABEL},{RUN_LABEL}"
+    ));
     let finding = async {
         let config_maps = cluster.kind("v1", "ConfigMap").await?;
         cluster.metadata(&config_maps, &scope).await
@@ -312,11 +310,10 @@ async fn delete_config_maps(
 ) -> Result<CleanReport, ApiFailure> {
     let never = Stop::new();
     let config_maps = patiently(&never, || cluster.kind("v1", "ConfigMap")).await?;
-    let others = Scope {
-        namespace: group.namespace.clone(),
-        label_selector: format!("{},{PART_LABEL}!={PLAN_PART}", group.run.selector()),
-        ..Scope::default()
-    };
+    let others = Scope::namespace(&group.namespace).labels(format!(
+        "{},{PART_LABEL}!={PLAN_PART}",
+        group.run.selector()
+    ));
     let there = patiently(&never, || cluster.metadata(&config_maps, &others)).await?;
     if !there.is_empty() {
         let options = DeleteOptions::default();

@@ -75,7 +75,6 @@ pub(crate) fn namespace(name: &str) -> Value {
     })
 }
 
-/// An object in the group's namespace.
 fn object(spec: &GroupSpec, api_version: &str, kind: &str, name: &str) -> Value {
     let mut object = elsewhere_object(spec, api_version, kind, Some(&spec.namespace), name);
     if let Some(owner) = &spec.owner {
@@ -294,12 +293,7 @@ fn pod(spec: &GroupSpec) -> Value {
                 source: json!({"projected": {"sources": sources}}),
                 is_writable: false,
             },
-            Folder {
-                name: "work",
-                path: WORK_FOLDER,
-                source: json!({"emptyDir": {}}),
-                is_writable: true,
-            },
+            Folder::empty("work", WORK_FOLDER),
         ],
         restart_policy: "Never",
         account: spec.account(),

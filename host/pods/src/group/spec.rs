@@ -2,11 +2,11 @@
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
-use kperf_cluster::{RunId, access::grant::Grant};
+use kperf_cluster::{RunId, access::grant::Grant, api::is_namespace};
 use serde_json::{Value, json};
 
 use super::bundle::Bundle;
-use crate::manifest::{NamespaceError, check_namespace, is_name};
+use crate::manifest::{NamespaceError, check_namespace};
 
 /// Longest name of a group, because the names of pods begin with it.
 const MAX_NAME: usize = 40;
@@ -90,7 +90,7 @@ impl GroupSpec {
 
 pub(crate) fn check_name(name: &str) -> Result<(), SpecError> {
     let begins = name.bytes().next().is_some_and(|b| b.is_ascii_lowercase());
-    if begins && is_name(name, MAX_NAME) {
+    if begins && name.len() <= MAX_NAME && is_namespace(name) {
         Ok(())
     } else {
         Err(SpecError::Name(name.to_owned()))

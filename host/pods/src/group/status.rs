@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_cluster::{
     RUN_LABEL,
-    api::{Cluster, Scope},
+    api::{Cluster, Scope, json::text_of},
 };
 use serde::Serialize;
 use serde_json::Value;
@@ -14,7 +14,6 @@ use crate::{
     create::list,
     error::LaunchError,
     mail::MailState,
-    manifest::text,
     store::{STATE_LABEL, indexes, member_of},
 };
 
@@ -74,8 +73,8 @@ impl Status {
         let number_of = |runners: &BTreeSet<u32>| u32::try_from(runners.len()).unwrap_or(u32::MAX);
         let reported = number_of(of(MailState::Done));
         Self {
-            name: text(&labels[GROUP_LABEL]),
-            run: text(&labels[RUN_LABEL]),
+            name: text_of(&labels[GROUP_LABEL]),
+            run: text_of(&labels[RUN_LABEL]),
             count,
             ready: number_of(of(MailState::Ready)) + reported,
             at_work: number_of(&(of(MailState::Ready) - &ended)),
@@ -103,11 +102,7 @@ pub async fn statuses(
         Some(group) => format!("{GROUP_LABEL}={group}"),
         None => GROUP_LABEL.to_owned(),
     };
-    let scope = |label_selector: String| Scope {
-        namespace: namespace.to_owned(),
-        label_selector,
-        ..Scope::default()
-    };
+    let scope = |selector: String| Scope::namespace(namespace).labels(selector);
     let jobs = scope(selector.clone());
     let found = list(cluster, ("batch/v1", "Job"), &jobs, what).await?;
     if found.is_empty() {
@@ -120,7 +115,7 @@ pub async fn statuses(
     };
     let mut states: BTreeMap<String, BTreeMap<String, BTreeSet<u32>>> = BTreeMap::new();
     for metadata in reading.await.map_err(LaunchError::api(what))? {
-        let label = |key: &str| text(&metadata["labels"][key]);
+        let label = |key: &str| text_of(&metadata["labels"][key]);
         let group = label(GROUP_LABEL);
         let name = metadata["name"].as_str().unwrap_or_default();
         let Some(runner) = member_of(&group, name) else {
@@ -134,10 +129,8 @@ pub async fn statuses(
     let mut statuses: Vec<Status> = found
         .iter()
         .map(|job| {
-            let name = job["metadata"]["labels"][GROUP_LABEL]
-                .as_str()
-                .unwrap_or_default();
-            Status::of(job, states.get(name).unwrap_or(&none))
+            let name = text_of(&job["metadata"]["labels"][GROUP_LABEL]);
+            Status::of(job, states.get(&name).unwrap_or(&none))
         })
         .collect();
     statuses.sort_by(|one, other| one.name.cmp(&other.name));

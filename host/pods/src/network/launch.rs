@@ -195,11 +195,7 @@ async fn hand_over(
         Err(error) if error.is_of_one => Ok(None),
         Err(error) => Err(error),
     };
-    let scope = Scope {
-        namespace: spec.namespace.clone(),
-        field_selector: format!("metadata.name={ORCHESTRATOR}"),
-        ..Scope::default()
-    };
+    let scope = Scope::namespace(&spec.namespace).fields(format!("metadata.name={ORCHESTRATOR}"));
     let until = Instant::now() + Duration::from_secs(GRACE_SECONDS);
     loop {
         if let Some(said) = last_words().await? {
@@ -321,10 +317,7 @@ impl Watch {
                 return Ok(Some(said));
             }
         }
-        let scope = Scope {
-            namespace: spec.namespace.clone(),
-            ..Scope::default()
-        };
+        let scope = Scope::namespace(&spec.namespace);
         let pods = session
             .list("v1", "Pod", &scope)
             .await

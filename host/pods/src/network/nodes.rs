@@ -1,9 +1,12 @@
 //! Selects the nodes for workers.
 
-use kperf_cluster::api::{Cluster, Scope};
+use kperf_cluster::api::{
+    Cluster, Scope,
+    json::{is_node_ready, items_of, text_of},
+};
 use serde_json::Value;
 
-use crate::{create::list, error::LaunchError, manifest::text};
+use crate::{create::list, error::LaunchError};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
 /// Most nodes named in a message.
@@ -37,10 +40,7 @@ pub async fn find_nodes(
     selector: &str,
     tolerations: &[Value],
 ) -> Result<NodeChoice, LaunchError> {
-    let scope = Scope {
-        label_selector: selector.to_owned(),
-        ..Scope::default()
-    };
+    let scope = Scope::default().labels(selector);
     let found = list(cluster, ("v1", "Node"), &scope, "looking for nodes").await?;
     Ok(choose(&found, tolerations))
 }
@@ -49,12 +49,12 @@ pub async fn find_nodes(
 pub fn choose(nodes: &[Value], tolerations: &[Value]) -> NodeChoice {
     let mut choice = NodeChoice::default();
     for node in nodes {
-        let name = text(&node["metadata"]["name"]);
+        let name = text_of(&node["metadata"]["name"]);
         match unusable(node, tolerations) {
             Some(reason) => choice.left_out.push(LeftOut { name, reason }),
             None => choice.nodes.push(ChosenNode {
                 name,
-                zone: text(&node["metadata"]["labels"][ZONE]),
+                zone: text_of(&node["metadata"]["labels"][ZONE]),
             }),
         }
     }
@@ -100,22 +100,14 @@ impl NodeChoice {
     }
 }
 
-fn items(value: &Value) -> &[Value] {
-    value.as_array().map_or(&[], Vec::as_slice)
-}
-
 fn unusable(node: &Value, tolerations: &[Value]) -> Option<String> {
-    let is_ready = items(&node["status"]["conditions"])
-        .iter()
-        .any(|condition| condition["type"] == "Ready" && condition["status"] == "True");
-    if !is_ready {
+    if !is_node_ready(node) {
         return Some("not ready".to_owned());
     }
     if node["spec"]["unschedulable"] == true {
         return Some("cordoned".to_owned());
     }
-    items(&node["spec"]["taints"])
-        .iter()
+    items_of(&node["spec"]["taints"])
         .filter(|taint| taint["effect"] != "PreferNoSchedule")
         .find(|taint| {
             !tolerations
@@ -135,11 +127,11 @@ fn unusable(node: &Value, tolerations: &[Value]) -> Option<String> {
 
 /// True if a toleration matches a taint, by the same rules as in the scheduler.
 fn tolerates(toleration: &Value, taint: &Value) -> bool {
-    let (key, effect) = (text(&toleration["key"]), text(&toleration["effect"]));
+    let (key, effect) = (text_of(&toleration["key"]), text_of(&toleration["effect"]));
     let exists = toleration["operator"] == "Exists";
     (effect.is_empty() || taint["effect"] == effect.as_str())
         && (taint["key"] == key.as_str() || (key.is_empty() && exists))
-        && (exists || text(&toleration["value"]) == text(&taint["value"]))
+        && (exists || text_of(&toleration["value"]) == text_of(&taint["value"]))
 }
 
 #[cfg(test)]

@@ -256,12 +256,7 @@ fn orchestrator(spec: &LaunchSpec) -> Value {
             is_writable: false,
         },
         // This volume survives a restart of the container, so that the run continues where it was.
-        Folder {
-            name: "state",
-            path: STATE_FOLDER,
-            source: json!({"emptyDir": {}}),
-            is_writable: true,
-        },
+        Folder::empty("state", STATE_FOLDER),
     ];
     let mut pod = pod(
         spec,
@@ -339,12 +334,7 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
             folders: vec![
                 secret_folder(WORKER),
                 // Some tools write temporary files.
-                Folder {
-                    name: "tmp",
-                    path: "/tmp",
-                    source: json!({"emptyDir": {}}),
-                    is_writable: true,
-                },
+                Folder::empty("tmp", "/tmp"),
             ],
             account: WORKER,
             nodes: vec![on_node(&node.name)],

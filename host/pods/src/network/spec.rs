@@ -153,7 +153,6 @@ pub struct LaunchSpec {
     pub worker_cpu: String,
     /// Memory request of a worker, as in a manifest; empty = none.
     pub worker_memory: String,
-    /// gRPC port of the orchestrator.
     pub orchestrator_port: u16,
     /// Time limit for the whole run, from the start of the orchestrator.
     pub deadline: Duration,
@@ -236,7 +235,6 @@ impl LaunchSpec {
         Ok(())
     }
 
-    /// Number of workers in each network.
     pub(crate) fn workers_of_network(&self) -> usize {
         self.nodes.len() * self.workers_per_node
     }

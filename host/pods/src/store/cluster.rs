@@ -76,32 +76,31 @@ impl ClusterStore {
         patiently(&self.stop, || self.cluster.kind(api_version, kind)).await
     }
 
-    async fn get(&self, name: &str) -> Result<Value, StoreError> {
+    async fn get_of(&self, api_version: &str, kind: &str, name: &str) -> Result<Value, StoreError> {
         let read = async {
-            let config_maps = self.kind("v1", "ConfigMap").await?;
+            let resource = self.kind(api_version, kind).await?;
             patiently(&self.stop, || {
-                self.cluster.get(&config_maps, &self.namespace, name)
+                self.cluster.get(&resource, &self.namespace, name)
             })
             .await
         };
         read.await
-            .map_err(StoreError::api(format!("reading ConfigMap {name}")))
+            .map_err(StoreError::api(format!("reading {kind} {name}")))
     }
 
-    async fn patch(&self, name: &str, patch: &Value) -> Result<(), ApiFailure> {
-        let config_maps = self.kind("v1", "ConfigMap").await?;
-        patiently(&self.stop, || {
-            self.cluster.patch(
-                &config_maps,
-                &self.namespace,
-                name,
-                "",
-                PatchType::Merge,
-                patch.to_string(),
-            )
-        })
-        .await
-        .map(drop)
+    async fn get(&self, name: &str) -> Result<Value, StoreError> {
+        self.get_of("v1", "ConfigMap", name).await
+    }
+
+    async fn patch(&self, name: &str, patch: &Value) -> Result<(), StoreError> {
+        let failed = || StoreError::api(format!("writing ConfigMap {name}"));
+        let config_maps = self.kind("v1", "ConfigMap").await.map_err(failed())?;
+        let (cluster, namespace) = (&self.cluster, &self.namespace);
+        let patched = patiently(&self.stop, || {
+            let patch = patch.to_string();
+            cluster.patch(&config_maps, namespace, name, "", PatchType::Merge, patch)
+        });
+        patched.await.map(drop).map_err(failed())
     }
 
     pub(super) async fn post(
@@ -118,9 +117,7 @@ impl ClusterStore {
         if let Some(part) = first_part {
             patch["binaryData"] = json!({"gz": STANDARD.encode(part)});
         }
-        self.patch(&name, &patch)
-            .await
-            .map_err(StoreError::api(format!("writing ConfigMap {name}")))
+        self.patch(&name, &patch).await
     }
 
     pub(super) async fn mail(&self, runner: u32) -> Result<Option<Mail>, StoreError> {
@@ -186,16 +183,7 @@ impl ClusterStore {
     }
 
     pub(super) async fn dead(&self) -> Result<BTreeSet<u32>, StoreError> {
-        let read = async {
-            let jobs = self.kind("batch/v1", "Job").await?;
-            patiently(&self.stop, || {
-                self.cluster.get(&jobs, &self.namespace, &self.group)
-            })
-            .await
-        };
-        let job = read
-            .await
-            .map_err(StoreError::api(format!("reading Job {}", self.group)))?;
+        let job = self.get_of("batch/v1", "Job", &self.group).await?;
         Ok(indexes(
             job["status"]["failedIndexes"].as_str().unwrap_or_default(),
         ))
@@ -211,9 +199,7 @@ impl ClusterStore {
         for (part, bytes) in parts.iter().enumerate().skip(1) {
             let name = report_object(&self.group, runner, part);
             let patch = json!({"binaryData": {"gz": STANDARD.encode(bytes)}});
-            self.patch(&name, &patch)
-                .await
-                .map_err(StoreError::api(format!("writing ConfigMap {name}")))?;
+            self.patch(&name, &patch).await?;
         }
         self.post(runner, mail, parts.first().map(Vec::as_slice))
             .await

@@ -235,7 +235,6 @@ pub(super) fn from_template(template: &Value) -> Value {
     value
 }
 
-/// Adds labels to an object.
 pub(super) fn add_labels(object: &mut Value, labels: &[(&str, &str)]) {
     let map = crate::json::object(&mut object["metadata"], "labels");
     for (key, value) in labels {

@@ -99,7 +99,6 @@ impl Member {
     }
 }
 
-/// The objects of one controller.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     pub(super) members: BTreeMap<String, Member>,

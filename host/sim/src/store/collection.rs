@@ -19,7 +19,6 @@ use super::{
 };
 use crate::registry::Resource;
 
-/// The kind of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum EventKind {
     Added,
@@ -46,7 +45,6 @@ pub(crate) enum Change {
     Remove(Value),
 }
 
-/// The result of an update.
 #[derive(Clone, Debug)]
 pub(crate) enum Outcome {
     Kept(Arc<Object>),
@@ -105,7 +103,6 @@ struct Objects {
     compacted: u64,
 }
 
-/// The objects of one resource.
 #[derive(Debug)]
 pub(crate) struct Collection {
     objects: RwLock<Objects>,

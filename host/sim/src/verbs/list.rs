@@ -19,7 +19,6 @@ use crate::{
 /// without consistency.
 const EXPIRED_CONTINUE: &str = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
 
-/// The selectors of a list or watch.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Selection {
     labels: LabelSelector,

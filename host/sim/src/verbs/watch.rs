@@ -138,7 +138,6 @@ fn encode_event(format: Format, kind: &str, object: &Value) -> Vec<u8> {
     }
 }
 
-/// The state of one watch.
 struct Watch {
     store: Arc<Store>,
     faults: Arc<FaultState>,

@@ -10,10 +10,7 @@ pub const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type=m4.large";
 /// The provider ID of a real node, if there is one.
 pub async fn provider_id(cluster: &Cluster) -> Result<Option<String>, ApiFailure> {
     let nodes = cluster.kind("v1", "Node").await?;
-    let scope = Scope {
-        label_selector: INSTANCE_TYPE.to_owned(),
-        ..Scope::default()
-    };
+    let scope = Scope::default().labels(INSTANCE_TYPE);
     let found = cluster.list(&nodes, &scope, ListBounds::default()).await?;
     Ok(found
         .iter()

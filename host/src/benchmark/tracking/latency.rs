@@ -3,7 +3,7 @@
 use kperf_cluster::track::ObjectRecord;
 use kperf_runtime::{Failure, failure};
 
-use super::Following;
+use super::PluginTracker;
 
 enum Begin {
     Sent,
@@ -19,7 +19,7 @@ enum Clock {
     Api,
 }
 
-impl Following {
+impl PluginTracker {
     /// The latency of each object in nanoseconds, and how many objects have none.
     pub(super) fn latencies(
         &self,

@@ -109,8 +109,5 @@ fn failed(error: DataError) -> Failed {
         DataError::Invalid(_) => Exit::Usage,
         DataError::Api { source, .. } => exit::of_api(source),
     };
-    Failed {
-        exit,
-        error: error.into(),
-    }
+    exit.because(error)
 }

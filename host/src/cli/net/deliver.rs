@@ -65,7 +65,6 @@ pub fn check_results(file: Option<&Path>) -> anyhow::Result<()> {
 }
 
 /// Returns false, and says why, if the file cannot be written: results are shown and exported all the same.
-#[must_use]
 pub fn write_results(run: &NetworkRun, file: Option<&Path>, live: &Live) -> bool {
     let Some(file) = file else { return true };
     match ResultsFile::of(run).write(file) {

@@ -126,10 +126,7 @@ async fn preflight(
 
 fn failed(error: LaunchError, target: &str) -> Failed {
     let Failed { exit, error } = error.into();
-    Failed {
-        exit,
-        error: error.context(target.to_owned()),
-    }
+    exit.because(error.context(target.to_owned()))
 }
 
 /// Certificates for the run, which do not stay on this machine's disk.

@@ -18,11 +18,15 @@ use crate::{
 };
 
 impl RunArgs {
-    /// Sets the flags that a file stands for.
-    pub(super) fn stand_for(&mut self, file: PathBuf, plugins: &mut Plugins) -> anyhow::Result<()> {
+    /// Turns `run FILE` into flags: `--profile FILE`, or `--plugin` and `--set` for the file of another tool.
+    pub(super) fn apply_file(
+        &mut self,
+        file: PathBuf,
+        plugins: &mut Plugins,
+    ) -> anyhow::Result<()> {
         let shown = file.display();
         match recognise(&file, plugins)? {
-            FileKind::Workload(workload) => self.stand_for_workload(workload, file, plugins),
+            FileKind::Workload(workload) => self.apply_workload(workload, file, plugins),
             FileKind::Profile => {
                 let given = [
                     (!self.sets.is_empty(), "--set"),
@@ -48,7 +52,7 @@ impl RunArgs {
         }
     }
 
-    fn stand_for_workload(
+    fn apply_workload(
         &mut self,
         workload: Workload,
         file: PathBuf,

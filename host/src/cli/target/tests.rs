@@ -2,7 +2,7 @@ use super::*;
 
 fn token(args: &TargetArgs) -> Option<String> {
     match args.choice_with(Some("of the environment".to_owned())) {
-        Ok(TargetChoice::Cluster(TargetSource::Server { token, .. })) => token,
+        Ok(TargetChoice::Cluster(TargetSource::Server(flags))) => flags.token,
         other => panic!("{other:?}"),
     }
 }

@@ -38,7 +38,6 @@ const MAX_PARTS: i64 = 64;
 /// A spec file of a runner group, as written. kperf's files do not have the keys from `name` on.
 #[derive(Clone, Debug)]
 pub struct GroupFile {
-    /// Number of runners.
     pub count: u32,
     /// For each runner.
     pub profile: Profile,
@@ -71,7 +70,6 @@ pub struct GroupFile {
 
 impl GroupFile {
     /// For messages: `group.yaml:3:1: nodeAffinity`.
-    #[must_use]
     pub fn place(&self, path: &str) -> String {
         self.document.problem(path, "").place()
     }

@@ -291,7 +291,6 @@ enum Step {
     Item(usize),
 }
 
-/// The path of a key in a map.
 pub(super) fn child(path: &str, key: &str) -> String {
     let simple = !key.is_empty()
         && key
@@ -304,7 +303,6 @@ pub(super) fn child(path: &str, key: &str) -> String {
     }
 }
 
-/// The path of an element of a list.
 pub(super) fn item(path: &str, index: usize) -> String {
     format!("{path}[{index}]")
 }

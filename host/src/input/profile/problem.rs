@@ -48,7 +48,6 @@ impl Problem {
     }
 
     /// For example `profile.yaml:12:9: specs[0].requests[2]`.
-    #[must_use]
     pub fn place(&self) -> String {
         let mut parts = Vec::new();
         match (&self.file, self.position) {

@@ -93,15 +93,12 @@ fn check_maps(entries: u64, shards: u32, limit: u64) -> Result<(), Failed> {
         return Ok(());
     }
     let most = limit.saturating_sub(OTHER_MAPS) / MAPS_OF_INSTANCE / u64::from(shards);
-    Err(Failed {
-        exit: Exit::Usage,
-        error: anyhow!(
+    Err(Exit::Usage.because(anyhow!(
             "{entries} request entries of plugins that do not come with kperf-host are too many: each is an instance in each \
              of {shards} threads, and the memory maps that Linux allows a process (vm.max_map_count is {limit}) are enough \
              for {most}. Let a plugin send several kinds of requests, use fewer threads (--shards), or run `sysctl -w \
              vm.max_map_count={needed}` as root"
-        ),
-    })
+        )))
 }
 
 #[cfg(test)]

@@ -20,7 +20,7 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::Access;
-use crate::https::{Https, Trust, connections, encoded};
+use crate::https::{Https, Trust, connections, form_encoded};
 
 /// For one query. Prometheus itself gives up after two minutes.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -37,7 +37,6 @@ pub enum ClientError {
     Access(String),
     #[error("query {query}: cannot reach Prometheus at {url}: {reason}")]
     Unreachable {
-        /// Name of the query.
         query: String,
         url: String,
         reason: String,
@@ -45,7 +44,6 @@ pub enum ClientError {
     /// Prometheus answered with an error.
     #[error("query {query}: {reason}")]
     Refused {
-        /// Name of the query.
         query: String,
         reason: String,
         /// True if the query itself is wrong.
@@ -54,18 +52,15 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    #[must_use]
     pub fn is_bad_query(&self) -> bool {
         matches!(self, Self::Refused { is_bad: true, .. })
     }
 
-    #[must_use]
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::Unreachable { .. })
     }
 
     /// True if the user's flags or file are wrong.
-    #[must_use]
     pub fn is_usage(&self) -> bool {
         self.is_bad_query() || matches!(self, Self::Access(_))
     }
@@ -200,7 +195,7 @@ impl Client {
         form: &[(&str, String)],
     ) -> Result<Request<Full<Bytes>>, ClientError> {
         let mut url = format!("{}{path}", self.base);
-        let mut body = encoded(form);
+        let mut body = form_encoded(form);
         if *method == Method::GET {
             url = format!("{url}?{}", std::mem::take(&mut body));
         }
@@ -393,13 +388,13 @@ fn read(answer: &Value) -> Result<Answer, String> {
 
 fn trust(access: &Access, is_https: bool) -> Result<Trust, ClientError> {
     if access.insecure_skip_tls_verify {
-        return Ok(Trust::Anybody);
+        return Ok(Trust::Unverified);
     }
     let Some(path) = &access.ca_file else {
         return Ok(if is_https {
             Trust::Machine(Vec::new())
         } else {
-            Trust::Nobody
+            Trust::PlainHttp
         });
     };
     let failed = |error: &dyn std::fmt::Display| {

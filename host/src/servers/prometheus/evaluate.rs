@@ -23,7 +23,6 @@ pub struct Window {
 
 impl Window {
     /// A window that would end before it begins is empty.
-    #[must_use]
     pub fn new(start: SystemTime, end: SystemTime) -> Self {
         Self {
             start: start.min(end),
@@ -31,7 +30,6 @@ impl Window {
         }
     }
 
-    #[must_use]
     pub fn length(&self) -> Duration {
         self.end.duration_since(self.start).unwrap_or_default()
     }
@@ -39,13 +37,13 @@ impl Window {
 
 #[derive(Debug, Default)]
 pub struct Answers {
-    /// With the names of the queries.
+    /// Each is named after its query.
     pub metrics: Vec<report::Metric>,
-    /// Series beyond the limit of the report, for limits alone.
+    /// Series beyond [`MAX_SERIES`]: limits are judged on them, but the report leaves them out.
     pub judged_only: Vec<report::Metric>,
-    /// Missed ones change the exit code.
+    /// Limits that decide about the exit code.
     pub limits: Vec<ThresholdSpec>,
-    /// Missed ones are findings.
+    /// Limits that only cause a warning.
     pub warnings: Vec<ThresholdSpec>,
     pub findings: Vec<report::Finding>,
     /// Errors of queries without an answer.
@@ -58,28 +56,27 @@ impl Answers {
         let mut answers = Self::default();
         answers.fail(error.clone());
         for query in &queries.queries {
-            answers.limits.extend(query.limits.iter().cloned());
-            answers.warnings.extend(query.warnings.iter().cloned());
+            answers.add_limits(query);
         }
         answers
     }
 
     fn fail(&mut self, error: ClientError) {
-        self.say("error", "failed", error.to_string());
+        self.add_finding("error", "failed", error.to_string());
         self.failures.push(error);
     }
 
-    fn say(&mut self, severity: &str, code: &str, message: String) {
-        self.findings.push(report::Finding {
-            severity: severity.to_owned(),
-            code: format!("prometheus/{code}"),
+    fn add_finding(&mut self, severity: &str, code: &str, message: String) {
+        self.findings.push(report::Finding::new(
+            severity,
+            &format!("prometheus/{code}"),
             message,
-        });
+        ));
     }
 
     fn add(&mut self, query: &Query, mut series: Vec<(Vec<(String, String)>, f64)>) {
         if series.len() > MAX_SERIES {
-            self.say(
+            self.add_finding(
                 "warning",
                 "series-cut",
                 format!(
@@ -108,7 +105,7 @@ impl Answers {
                 Empty::Silent => return,
                 Empty::Pass => {
                     let message = format!("query {}: no values, which the file allows", query.name);
-                    self.say("info", "empty", message);
+                    self.add_finding("info", "empty", message);
                     return;
                 }
                 Empty::Fail => {
@@ -116,7 +113,7 @@ impl Answers {
                         "query {}: no values; is the metric scraped, and was the window long enough?",
                         query.name
                     );
-                    self.say("warning", "empty", message);
+                    self.add_finding("warning", "empty", message);
                 }
             }
         }
@@ -133,6 +130,10 @@ impl Answers {
                 labels: report::labels(pairs),
             });
         }
+        self.add_limits(query);
+    }
+
+    fn add_limits(&mut self, query: &Query) {
         self.limits.extend(query.limits.iter().cloned());
         self.warnings.extend(query.warnings.iter().cloned());
     }
@@ -141,10 +142,10 @@ impl Answers {
 pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> Answers {
     let mut answers = Answers::default();
     for warning in &queries.warnings {
-        answers.say("warning", "ignored-key", warning.clone());
+        answers.add_finding("warning", "ignored-key", warning.clone());
     }
     if window.length() < queries.scrape_interval.saturating_mul(2) {
-        answers.say(
+        answers.add_finding(
             "warning",
             "short-window",
             format!(
@@ -169,7 +170,7 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
             Ok(answer) => {
                 for warning in answer.warnings {
                     let message = format!("query {}: {warning}", query.name);
-                    answers.say("warning", "warning", message);
+                    answers.add_finding("warning", "warning", message);
                 }
                 let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
                 let series = answer
@@ -183,8 +184,7 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
             Err(error) => {
                 answers.fail(error);
                 // A limit without an answer is missed.
-                answers.limits.extend(query.limits.iter().cloned());
-                answers.warnings.extend(query.warnings.iter().cloned());
+                answers.add_limits(query);
             }
         }
     }

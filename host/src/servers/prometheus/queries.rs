@@ -208,7 +208,6 @@ impl Queries {
     }
 
     /// The expression with its placeholders filled in.
-    #[must_use]
     pub fn expression(&self, query: &Query, window: &Window) -> String {
         let whole = |length: Duration| format!("{}s", length.as_secs_f64().ceil().max(1.0));
         query

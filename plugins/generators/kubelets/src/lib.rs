@@ -10,6 +10,7 @@
 //! many connections as nodes: the host's n-th client uses connection n modulo their number.
 
 mod objects;
+mod step;
 
 use std::{
     cmp::Reverse,
@@ -20,6 +21,7 @@ use std::{
 use kperf_sdk::{generator::prelude::*, random::digest};
 
 use objects::Objects;
+use step::{Action, Step};
 
 /// Which nodes there are.
 #[derive(Deserialize, JsonSchema)]
@@ -62,33 +64,13 @@ const RETRY_NS: u64 = 7 * SECOND_NS;
 /// How far ahead of the last answer requests are given to the host: further than the next renewal of a lease, because without a
 /// request there is no answer, and plugins have no clock. Repeats of failed requests come after those already given.
 const AHEAD_NS: u64 = 11 * SECOND_NS;
-/// Held as long as the load goes on.
+/// The host's longest time for a watch; it ends watches with the load.
 const HOLD: Duration = Duration::from_secs(24 * 3600);
 /// The host takes no more templates.
 const MOST_TEMPLATES: usize = 10_000;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum Action {
-    Register,
-    CreateLease,
-    RenewLease,
-    /// Changes a lease whose version is not known.
-    PatchLease,
-    Status,
-    /// Begins the watch with this number.
-    Watch(u32),
-}
-
-/// A request that is planned, or that was answered.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Step {
-    due_ns: u64,
-    node: u32,
-    action: Action,
-}
-
 /// Templates of the requests of a node, or of all nodes.
-struct Shapes {
+struct NodeTemplates {
     post: TemplateId,
     put: TemplateId,
     patch: TemplateId,
@@ -99,14 +81,14 @@ struct Node {
     /// Number of the node among those of all shards.
     number: u32,
     uid: String,
-    /// Version of its lease.
+    /// `resourceVersion` of the node's lease.
     version: String,
 }
 
 struct Kubelets {
     objects: Objects,
-    /// One for all nodes, or one for each.
-    shapes: Vec<Shapes>,
+    /// With `impersonate` each node has its own templates; otherwise all share the first.
+    by_user: Vec<NodeTemplates>,
     nodes: Vec<Node>,
     start_ns: u64,
     random: Random,
@@ -120,38 +102,7 @@ struct Kubelets {
     now_ns: u64,
 }
 
-impl Step {
-    /// The number that comes back with the answer: 29 bits for the time in hundredths of a second, 7 for the action, 17 for the
-    /// node.
-    fn tag(self) -> u64 {
-        let action = match self.action {
-            Action::Register => 0,
-            Action::CreateLease => 1,
-            Action::RenewLease => 2,
-            Action::PatchLease => 3,
-            Action::Status => 4,
-            Action::Watch(number) => 5 + u64::from(number),
-        };
-        (self.due_ns / (SECOND_NS / 100)) << 24 | action << 17 | u64::from(self.node)
-    }
-
-    fn of_tag(tag: u64) -> Self {
-        Self {
-            due_ns: (tag >> 24) * (SECOND_NS / 100),
-            node: (tag & 0x1_ffff) as u32,
-            action: match (tag >> 17 & 0x7f) as u32 {
-                0 => Action::Register,
-                1 => Action::CreateLease,
-                2 => Action::RenewLease,
-                3 => Action::PatchLease,
-                4 => Action::Status,
-                watch => Action::Watch(watch - 5),
-            },
-        }
-    }
-}
-
-impl Shapes {
+impl NodeTemplates {
     fn new(templates: &mut Templates, user: Option<String>) -> Self {
         let mut add = |template: Template| {
             templates.add(match &user {
@@ -180,6 +131,26 @@ impl Shapes {
             watch: add(Template::watch("WATCH /:of-a-kubelet", "", HOLD)),
         }
     }
+}
+
+/// Spreads the registrations of all nodes, and then their watches round by round, evenly over `start_ns`.
+fn first_steps(config: &Config, nodes: &[Node], start_ns: u64) -> BinaryHeap<Reverse<Step>> {
+    let watches = (0..objects::WATCHES + config.objects).map(Action::Watch);
+    let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
+    let count = u64::from(config.nodes);
+    let pause_ns = start_ns / (rounds.len() as u64 * count).max(1);
+    let mut steps = BinaryHeap::new();
+    for (round, action) in (0_u64..).zip(rounds) {
+        for (node, known) in (0_u32..).zip(nodes) {
+            let due_ns = pause_ns * (round * count + u64::from(known.number));
+            steps.push(Reverse(Step {
+                due_ns,
+                node,
+                action,
+            }));
+        }
+    }
+    steps
 }
 
 impl Generator for Kubelets {
@@ -214,16 +185,16 @@ impl Generator for Kubelets {
         } else {
             vec![None]
         };
-        let shapes: Vec<Shapes> = users
+        let by_user: Vec<NodeTemplates> = users
             .into_iter()
-            .map(|user| Shapes::new(templates, user))
+            .map(|user| NodeTemplates::new(templates, user))
             .collect();
-        if shapes.len() * 4 > MOST_TEMPLATES {
+        if by_user.len() * 4 > MOST_TEMPLATES {
             let message = format!(
                 "a thread can send in the names of {} nodes at most, and has {}: use more threads (--shards), several processes, or \
                  your own name",
                 MOST_TEMPLATES / 4,
-                shapes.len()
+                by_user.len()
             );
             return Err(Failure::invalid_config("impersonate", message));
         }
@@ -239,23 +210,10 @@ impl Generator for Kubelets {
             );
         }
         let start_ns = u64::from(config.start_seconds) * SECOND_NS;
-        let watches = (0..objects::WATCHES + config.objects).map(Action::Watch);
-        let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
-        let count = u64::from(config.nodes);
-        let pause_ns = start_ns / (rounds.len() as u64 * count).max(1);
-        let planned = (0_u64..).zip(&rounds).flat_map(|(round, action)| {
-            (0_u32..).zip(&nodes).map(move |(node, known)| {
-                Reverse(Step {
-                    due_ns: pause_ns * (round * count + u64::from(known.number)),
-                    node,
-                    action: *action,
-                })
-            })
-        });
         Ok(Self {
             objects,
-            shapes,
-            planned: planned.collect(),
+            by_user,
+            planned: first_steps(&config, &nodes, start_ns),
             nodes,
             start_ns,
             random: context.random(),
@@ -270,33 +228,32 @@ impl Generator for Kubelets {
         if self.nodes.is_empty() {
             batch.finish();
         }
-        while batch.has_room() && (!self.requests.is_empty() || self.hand_over()) {
+        while batch.has_room() && (!self.requests.is_empty() || self.queue_next()) {
             let Some(step) = self.requests.pop_front() else {
                 break;
             };
-            let shapes = self.shapes.get(step.node as usize).or(self.shapes.first());
-            let (Some(shapes), Some(node)) = (shapes, self.nodes.get(step.node as usize)) else {
+            let own = self.by_user.get(step.node as usize);
+            let own = own.or(self.by_user.first());
+            let (Some(own), Some(node)) = (own, self.nodes.get(step.node as usize)) else {
                 break;
             };
             let (objects, name) = (&self.objects, self.objects.name(node.number));
             let lease = || objects.lease(&name, node, step.due_ns);
             let (template, path, body) = match step.action {
-                Action::Register => (shapes.post, objects::NODES.to_owned(), objects.node(&name)),
-                Action::CreateLease => (shapes.post, objects::LEASES.to_owned(), lease()),
-                Action::RenewLease => (shapes.put, format!("{}/{name}", objects::LEASES), lease()),
+                Action::Register => (own.post, objects::NODES.to_owned(), objects.node(&name)),
+                Action::CreateLease => (own.post, objects::LEASES.to_owned(), lease()),
+                Action::RenewLease => (own.put, format!("{}/{name}", objects::LEASES), lease()),
                 Action::PatchLease => (
-                    shapes.patch,
+                    own.patch,
                     format!("{}/{name}", objects::LEASES),
                     objects.renewal(step.due_ns),
                 ),
                 Action::Status => (
-                    shapes.patch,
+                    own.patch,
                     format!("{}/{name}/status", objects::NODES),
                     objects.status(step.due_ns),
                 ),
-                Action::Watch(number) => {
-                    (shapes.watch, objects::watch(&name, number), String::new())
-                }
+                Action::Watch(number) => (own.watch, objects::watch(&name, number), String::new()),
             };
             let request = batch.request(template).path(&path).tag(step.tag());
             if !body.is_empty() {
@@ -370,7 +327,7 @@ impl ReactiveGenerator for Kubelets {
 
 impl ReplayGenerator for Kubelets {
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, Failure> {
-        while self.times_ns.len() < limit as usize && self.hand_over() {}
+        while self.times_ns.len() < limit as usize && self.queue_next() {}
         let portion = self.times_ns.len().min(limit as usize);
         Ok(self.times_ns.drain(..portion).collect())
     }
@@ -386,7 +343,7 @@ impl Kubelets {
     }
 
     /// Makes the next planned request ready for the host. False if none is due within [`AHEAD_NS`] of the last answer.
-    fn hand_over(&mut self) -> bool {
+    fn queue_next(&mut self) -> bool {
         let end_ns = self.start_ns.max(self.now_ns + AHEAD_NS);
         let next = self.planned.peek();
         if next.is_none_or(|Reverse(step)| step.due_ns > end_ns) {

@@ -1,5 +1,5 @@
 use super::*;
-use crate::store::DirectoryStore;
+use crate::{group::wait::newest_failure, store::DirectoryStore};
 
 #[test]
 fn the_newest_event_says_why_there_are_no_pods() {

@@ -90,7 +90,7 @@ impl HttpDestination {
         if self.is_https {
             Trust::Machine(Vec::new())
         } else {
-            Trust::Nobody
+            Trust::PlainHttp
         }
     }
 

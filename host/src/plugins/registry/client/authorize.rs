@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{Client, MAX_MANIFEST_BYTES, RegistryError};
 use crate::{
-    https::encoded,
+    https::form_encoded,
     plugins::registry::account::{self, Account},
 };
 
@@ -72,7 +72,7 @@ impl Client {
                 form.push(("refresh_token", token));
                 let content = HeaderValue::from_static("application/x-www-form-urlencoded");
                 headers.insert(header::CONTENT_TYPE, content);
-                (Method::POST, realm.to_owned(), encoded(&form))
+                (Method::POST, realm.to_owned(), form_encoded(&form))
             }
             account => {
                 let basic = account.and_then(|account| account.basic());
@@ -81,7 +81,7 @@ impl Client {
                     headers.insert(header::AUTHORIZATION, basic);
                 }
                 let separator = if realm.contains('?') { '&' } else { '?' };
-                let url = format!("{realm}{separator}{}", encoded(&form));
+                let url = format!("{realm}{separator}{}", form_encoded(&form));
                 (Method::GET, url, String::new())
             }
         };

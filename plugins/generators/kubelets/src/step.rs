@@ -1,0 +1,54 @@
+//! One request of a kubelet, and the tag by which its answer is recognised.
+
+use crate::SECOND_NS;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Action {
+    Register,
+    CreateLease,
+    RenewLease,
+    /// Changes a lease whose version is not known.
+    PatchLease,
+    Status,
+    /// Begins the watch with this number.
+    Watch(u32),
+}
+
+/// A request that is planned, or that was answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Step {
+    pub(crate) due_ns: u64,
+    pub(crate) node: u32,
+    pub(crate) action: Action,
+}
+
+impl Step {
+    /// The number that comes back with the answer: 29 bits for the time in hundredths of a second, 7 for the action, 17 for the
+    /// node.
+    pub(crate) fn tag(self) -> u64 {
+        let action = match self.action {
+            Action::Register => 0,
+            Action::CreateLease => 1,
+            Action::RenewLease => 2,
+            Action::PatchLease => 3,
+            Action::Status => 4,
+            Action::Watch(number) => 5 + u64::from(number),
+        };
+        (self.due_ns / (SECOND_NS / 100)) << 24 | action << 17 | u64::from(self.node)
+    }
+
+    pub(crate) fn of_tag(tag: u64) -> Self {
+        Self {
+            due_ns: (tag >> 24) * (SECOND_NS / 100),
+            node: (tag & 0x1_ffff) as u32,
+            action: match (tag >> 17 & 0x7f) as u32 {
+                0 => Action::Register,
+                1 => Action::CreateLease,
+                2 => Action::RenewLease,
+                3 => Action::PatchLease,
+                4 => Action::Status,
+                watch => Action::Watch(watch - 5),
+            },
+        }
+    }
+}
