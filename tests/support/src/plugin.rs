@@ -8,10 +8,7 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use crate::{
-    Program,
-    folders::{repository, target},
-};
+use crate::folders::{repository, target};
 
 /// Folders of projects that were built, with where their components are.
 static BUILT: Mutex<Option<HashMap<PathBuf, PathBuf>>> = Mutex::new(None);
@@ -99,6 +96,9 @@ fn cargo_build(project: &Path) -> PathBuf {
         .env_remove("RUSTFLAGS")
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");
-    let _ = Program::start(command).end().expect(0);
+    // Without a time limit: on a busy machine a first build takes longer than any wait of a test.
+    let built = command.output().expect("cargo starts");
+    let said = String::from_utf8_lossy(&built.stderr);
+    assert!(built.status.success(), "{}: {said}", project.display());
     target.join("wasm32-wasip2/release")
 }
