@@ -231,6 +231,89 @@ void __wasm_export_exports_kperf_workload_generator_open_post_return(uint8_t * a
   }
 }
 
+#ifdef WITH_ARRIVALS
+// Exported Functions from `kperf:workload/arrivals@0.1.0`
+
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/arrivals@0.1.0#schedule")))
+void __wasm_export_exports_kperf_workload_arrivals_schedule_post_return(uint8_t * arg0) {
+  switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
+    case 0: {
+      size_t len = *((size_t*) (arg0 + (2*sizeof(void*))));
+      if (len > 0) {
+        uint8_t *ptr = *((uint8_t **) (arg0 + sizeof(void*)));
+        for (size_t i = 0; i < len; i++) {
+          uint8_t *base = ptr + i * 8;
+          (void) base;
+        }
+        free(ptr);
+      }
+      break;
+    }
+    case 1: {
+      if ((*((size_t*) (arg0 + (2*sizeof(void*))))) > 0) {
+        free(*((uint8_t **) (arg0 + sizeof(void*))));
+      }
+      if ((*((size_t*) (arg0 + (4*sizeof(void*))))) > 0) {
+        free(*((uint8_t **) (arg0 + (3*sizeof(void*)))));
+      }
+      size_t len0 = *((size_t*) (arg0 + (6*sizeof(void*))));
+      if (len0 > 0) {
+        uint8_t *ptr1 = *((uint8_t **) (arg0 + (5*sizeof(void*))));
+        for (size_t i2 = 0; i2 < len0; i2++) {
+          uint8_t *base = ptr1 + i2 * (4*sizeof(void*));
+          (void) base;
+          if ((*((size_t*) (base + sizeof(void*)))) > 0) {
+            free(*((uint8_t **) (base + 0)));
+          }
+          if ((*((size_t*) (base + (3*sizeof(void*))))) > 0) {
+            free(*((uint8_t **) (base + (2*sizeof(void*)))));
+          }
+        }
+        free(ptr1);
+      }
+      break;
+    }
+  }
+}
+#endif
+
+#ifdef WITH_FEEDBACK
+// Exported Functions from `kperf:workload/feedback@0.1.0`
+
+__attribute__((__weak__, __export_name__("cabi_post_kperf:workload/feedback@0.1.0#observe")))
+void __wasm_export_exports_kperf_workload_feedback_observe_post_return(uint8_t * arg0) {
+  switch ((int32_t) (int32_t) *((uint8_t*) (arg0 + 0))) {
+    case 0: {
+      break;
+    }
+    case 1: {
+      if ((*((size_t*) (arg0 + (2*sizeof(void*))))) > 0) {
+        free(*((uint8_t **) (arg0 + sizeof(void*))));
+      }
+      if ((*((size_t*) (arg0 + (4*sizeof(void*))))) > 0) {
+        free(*((uint8_t **) (arg0 + (3*sizeof(void*)))));
+      }
+      size_t len = *((size_t*) (arg0 + (6*sizeof(void*))));
+      if (len > 0) {
+        uint8_t *ptr = *((uint8_t **) (arg0 + (5*sizeof(void*))));
+        for (size_t i = 0; i < len; i++) {
+          uint8_t *base = ptr + i * (4*sizeof(void*));
+          (void) base;
+          if ((*((size_t*) (base + sizeof(void*)))) > 0) {
+            free(*((uint8_t **) (base + 0)));
+          }
+          if ((*((size_t*) (base + (3*sizeof(void*))))) > 0) {
+            free(*((uint8_t **) (base + (2*sizeof(void*)))));
+          }
+        }
+        free(ptr);
+      }
+      break;
+    }
+  }
+}
+#endif
+
 // Exported Functions from `kperf:core/identity@0.1.0`
 
 __attribute__((__weak__, __export_name__("cabi_post_kperf:core/identity@0.1.0#describe")))
@@ -502,6 +585,33 @@ void exports_kperf_workload_generator_result_opened_failure_free(exports_kperf_w
   }
 }
 
+void exports_kperf_workload_arrivals_failure_free(exports_kperf_workload_arrivals_failure_t *ptr) {
+  kperf_core_vocabulary_failure_free(ptr);
+}
+
+void exports_kperf_workload_arrivals_result_list_u64_failure_free(exports_kperf_workload_arrivals_result_list_u64_failure_t *ptr) {
+  if (!ptr->is_err) {
+    generator_list_u64_free(&ptr->val.ok);
+  } else {
+    exports_kperf_workload_arrivals_failure_free(&ptr->val.err);
+  }
+}
+
+void exports_kperf_workload_feedback_failure_free(exports_kperf_workload_feedback_failure_t *ptr) {
+  kperf_core_vocabulary_failure_free(ptr);
+}
+
+void exports_kperf_workload_feedback_outcomes_free(exports_kperf_workload_feedback_outcomes_t *ptr) {
+  kperf_workload_requests_outcomes_free(ptr);
+}
+
+void exports_kperf_workload_feedback_result_void_failure_free(exports_kperf_workload_feedback_result_void_failure_t *ptr) {
+  if (!ptr->is_err) {
+  } else {
+    exports_kperf_workload_feedback_failure_free(&ptr->val.err);
+  }
+}
+
 void exports_kperf_core_identity_plugin_info_free(exports_kperf_core_identity_plugin_info_t *ptr) {
   kperf_core_vocabulary_plugin_info_free(ptr);
 }
@@ -651,6 +761,74 @@ uint8_t * __wasm_export_exports_kperf_workload_generator_open(int64_t arg, int32
   }
   return ptr;
 }
+
+#ifdef WITH_ARRIVALS
+__attribute__((__export_name__("kperf:workload/arrivals@0.1.0#schedule")))
+uint8_t * __wasm_export_exports_kperf_workload_arrivals_schedule(int32_t arg, int32_t arg0) {
+  exports_kperf_workload_arrivals_result_list_u64_failure_t ret;
+  generator_list_u64_t ok;
+  exports_kperf_workload_arrivals_failure_t err;
+  ret.is_err = !exports_kperf_workload_arrivals_schedule(((exports_kperf_workload_generator_source_t*) arg), (uint32_t) (arg0), &ok, &err);
+  if (ret.is_err) {
+    ret.val.err = err;
+  }
+  if (!ret.is_err) {
+    ret.val.ok = ok;
+  }
+  uint8_t *ptr = (uint8_t *) &RET_AREA;
+  if ((ret).is_err) {
+    const exports_kperf_workload_arrivals_failure_t *payload1 = &(ret).val.err;*((int8_t*)(ptr + 0)) = 1;
+    *((size_t*)(ptr + (2*sizeof(void*)))) = ((*payload1).code).len;
+    *((uint8_t **)(ptr + sizeof(void*))) = (uint8_t *) ((*payload1).code).ptr;
+    *((size_t*)(ptr + (4*sizeof(void*)))) = ((*payload1).message).len;
+    *((uint8_t **)(ptr + (3*sizeof(void*)))) = (uint8_t *) ((*payload1).message).ptr;
+    *((size_t*)(ptr + (6*sizeof(void*)))) = ((*payload1).hints).len;
+    *((uint8_t **)(ptr + (5*sizeof(void*)))) = (uint8_t *) ((*payload1).hints).ptr;
+  } else {
+    const generator_list_u64_t *payload = &(ret).val.ok;*((int8_t*)(ptr + 0)) = 0;
+    *((size_t*)(ptr + (2*sizeof(void*)))) = (*payload).len;
+    *((uint8_t **)(ptr + sizeof(void*))) = (uint8_t *) (*payload).ptr;
+  }
+  return ptr;
+}
+#endif
+
+#ifdef WITH_FEEDBACK
+__attribute__((__export_name__("kperf:workload/feedback@0.1.0#observe")))
+uint8_t * __wasm_export_exports_kperf_workload_feedback_observe(uint8_t * arg) {
+  exports_kperf_workload_feedback_outcomes_t arg0 = (kperf_workload_requests_outcomes_t) {
+    (uint32_t) (uint32_t) (*((int32_t*) (arg + sizeof(void*)))),
+    (generator_list_u64_t) (generator_list_u64_t) { (uint64_t*)(*((uint8_t **) (arg + (2*sizeof(void*))))), (*((size_t*) (arg + (3*sizeof(void*))))) },
+    (generator_list_u32_t) (generator_list_u32_t) { (uint32_t*)(*((uint8_t **) (arg + (4*sizeof(void*))))), (*((size_t*) (arg + (5*sizeof(void*))))) },
+    (generator_list_u32_t) (generator_list_u32_t) { (uint32_t*)(*((uint8_t **) (arg + (6*sizeof(void*))))), (*((size_t*) (arg + (7*sizeof(void*))))) },
+    (generator_list_u64_t) (generator_list_u64_t) { (uint64_t*)(*((uint8_t **) (arg + (8*sizeof(void*))))), (*((size_t*) (arg + (9*sizeof(void*))))) },
+    (generator_list_u64_t) (generator_list_u64_t) { (uint64_t*)(*((uint8_t **) (arg + (10*sizeof(void*))))), (*((size_t*) (arg + (11*sizeof(void*))))) },
+    (generator_list_u32_t) (generator_list_u32_t) { (uint32_t*)(*((uint8_t **) (arg + (12*sizeof(void*))))), (*((size_t*) (arg + (13*sizeof(void*))))) },
+    (generator_list_u8_t) (generator_list_u8_t) { (uint8_t*)(*((uint8_t **) (arg + (14*sizeof(void*))))), (*((size_t*) (arg + (15*sizeof(void*))))) },
+    (kperf_workload_requests_list_column_t) (kperf_workload_requests_list_column_t) { (kperf_workload_requests_column_t*)(*((uint8_t **) (arg + (16*sizeof(void*))))), (*((size_t*) (arg + (17*sizeof(void*))))) },
+  };
+  exports_kperf_workload_feedback_result_void_failure_t ret;
+  exports_kperf_workload_feedback_failure_t err;
+  ret.is_err = !exports_kperf_workload_feedback_observe(((exports_kperf_workload_generator_source_t*) *((int32_t*) (arg + 0))), &arg0, &err);
+  if (ret.is_err) {
+    ret.val.err = err;
+  }
+  free(arg);
+  uint8_t *ptr = (uint8_t *) &RET_AREA;
+  if ((ret).is_err) {
+    const exports_kperf_workload_feedback_failure_t *payload1 = &(ret).val.err;*((int8_t*)(ptr + 0)) = 1;
+    *((size_t*)(ptr + (2*sizeof(void*)))) = ((*payload1).code).len;
+    *((uint8_t **)(ptr + sizeof(void*))) = (uint8_t *) ((*payload1).code).ptr;
+    *((size_t*)(ptr + (4*sizeof(void*)))) = ((*payload1).message).len;
+    *((uint8_t **)(ptr + (3*sizeof(void*)))) = (uint8_t *) ((*payload1).message).ptr;
+    *((size_t*)(ptr + (6*sizeof(void*)))) = ((*payload1).hints).len;
+    *((uint8_t **)(ptr + (5*sizeof(void*)))) = (uint8_t *) ((*payload1).hints).ptr;
+  } else {
+    *((int8_t*)(ptr + 0)) = 0;
+  }
+  return ptr;
+}
+#endif
 
 __attribute__((__export_name__("kperf:core/identity@0.1.0#describe")))
 uint8_t * __wasm_export_exports_kperf_core_identity_describe(void) {

@@ -259,6 +259,31 @@ typedef struct {
   } val;
 } exports_kperf_workload_generator_result_opened_failure_t;
 
+typedef kperf_core_vocabulary_failure_t exports_kperf_workload_arrivals_failure_t;
+
+typedef exports_kperf_workload_generator_borrow_source_t exports_kperf_workload_arrivals_borrow_source_t;
+
+typedef struct {
+  bool is_err;
+  union {
+    generator_list_u64_t ok;
+    exports_kperf_workload_arrivals_failure_t err;
+  } val;
+} exports_kperf_workload_arrivals_result_list_u64_failure_t;
+
+typedef kperf_core_vocabulary_failure_t exports_kperf_workload_feedback_failure_t;
+
+typedef kperf_workload_requests_outcomes_t exports_kperf_workload_feedback_outcomes_t;
+
+typedef exports_kperf_workload_generator_borrow_source_t exports_kperf_workload_feedback_borrow_source_t;
+
+typedef struct {
+  bool is_err;
+  union {
+    exports_kperf_workload_feedback_failure_t err;
+  } val;
+} exports_kperf_workload_feedback_result_void_failure_t;
+
 typedef kperf_core_vocabulary_plugin_info_t exports_kperf_core_identity_plugin_info_t;
 
 // Imported Functions from `kperf:workload/data@0.1.0`
@@ -280,6 +305,12 @@ extern void kperf_core_logging_emit(kperf_core_logging_level_t level, generator_
 // Exported Functions from `kperf:workload/generator@0.1.0`
 bool exports_kperf_workload_generator_method_source_next(exports_kperf_workload_generator_borrow_source_t self, uint32_t limit, exports_kperf_workload_generator_batch_t *ret, exports_kperf_workload_generator_failure_t *err);
 bool exports_kperf_workload_generator_open(exports_kperf_workload_generator_open_context_t *context, generator_string_t *config, exports_kperf_workload_generator_opened_t *ret, exports_kperf_workload_generator_failure_t *err);
+
+// Exported Functions from `kperf:workload/arrivals@0.1.0`
+bool exports_kperf_workload_arrivals_schedule(exports_kperf_workload_arrivals_borrow_source_t requests, uint32_t limit, generator_list_u64_t *ret, exports_kperf_workload_arrivals_failure_t *err);
+
+// Exported Functions from `kperf:workload/feedback@0.1.0`
+bool exports_kperf_workload_feedback_observe(exports_kperf_workload_feedback_borrow_source_t requests, exports_kperf_workload_feedback_outcomes_t *results, exports_kperf_workload_feedback_failure_t *err);
 
 // Exported Functions from `kperf:core/identity@0.1.0`
 void exports_kperf_core_identity_describe(exports_kperf_core_identity_plugin_info_t *ret);
@@ -347,6 +378,16 @@ void exports_kperf_workload_generator_opened_free(exports_kperf_workload_generat
 void exports_kperf_workload_generator_result_batch_failure_free(exports_kperf_workload_generator_result_batch_failure_t *ptr);
 
 void exports_kperf_workload_generator_result_opened_failure_free(exports_kperf_workload_generator_result_opened_failure_t *ptr);
+
+void exports_kperf_workload_arrivals_failure_free(exports_kperf_workload_arrivals_failure_t *ptr);
+
+void exports_kperf_workload_arrivals_result_list_u64_failure_free(exports_kperf_workload_arrivals_result_list_u64_failure_t *ptr);
+
+void exports_kperf_workload_feedback_failure_free(exports_kperf_workload_feedback_failure_t *ptr);
+
+void exports_kperf_workload_feedback_outcomes_free(exports_kperf_workload_feedback_outcomes_t *ptr);
+
+void exports_kperf_workload_feedback_result_void_failure_free(exports_kperf_workload_feedback_result_void_failure_t *ptr);
 
 void exports_kperf_core_identity_plugin_info_free(exports_kperf_core_identity_plugin_info_t *ptr);
 

@@ -30,9 +30,9 @@ void exports_kperf_core_identity_describe(exports_kperf_core_identity_plugin_inf
     generator_string_dup(&info->config_schema, schema);
 }
 
-// The schema has two keys, both with numbers: that needs no JSON library.
-static uint32_t number(const char *config, const char *key) {
-    return strtoul(strchr(strstr(config, key), ':') + 1, NULL, 10);
+// All keys of the schema have numbers, and none is ever missing: that needs no JSON library.
+static double number(const char *config, const char *key) {
+    return strtod(strchr(strstr(config, key), ':') + 1, NULL);
 }
 
 bool exports_kperf_workload_generator_open(exports_kperf_workload_generator_open_context_t *context,

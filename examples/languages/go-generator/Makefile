@@ -1,3 +1,6 @@
-hot-pods.wasm: go.mod go.sum main.go $(wildcard */*)
-	GOOS=wasip1 GOARCH=wasm go build -buildmode=c-shared -ldflags='-s -w -checklinkname=0' -o core.wasm
+# Optional exports: feedback, arrivals.
+EXPORTS =
+
+hot-pods.wasm: Makefile go.mod go.sum main.go $(wildcard */*)
+	GOOS=wasip1 GOARCH=wasm go build -tags '$(EXPORTS)' -buildmode=c-shared -ldflags='-s -w -checklinkname=0' -o core.wasm
 	kperf-host plugin component core.wasm --output $@

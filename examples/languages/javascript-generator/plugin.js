@@ -20,7 +20,10 @@ const schema = {
   default: { namespaces: 10, pods: 100 },
 };
 
+/** @typedef {{ namespaces: number, pods: number }} Config */
+
 export const identity = {
+  /** @returns {PluginInfo} */
   describe: () => ({
     name: 'hot-pods',
     version: '0.1.0',
@@ -29,7 +32,10 @@ export const identity = {
   }),
 };
 
-// Like `Math.random`, but the same seed gives the same numbers, so that a run can be repeated (mulberry32).
+/**
+ * Like `Math.random`, but the same seed gives the same numbers, so that a run can be repeated (mulberry32).
+ * @param {number} state
+ */
 function seededRandom(state) {
   return () => {
     state = (state + 0x6d2b79f5) | 0;
@@ -39,17 +45,32 @@ function seededRandom(state) {
   };
 }
 
+/**
+ * QuickJS has no `TextEncoder`. Paths are ASCII; use `encodeURIComponent` for other letters.
+ * @param {string[]} texts
+ */
+function bytes(texts) {
+  return Uint8Array.from(texts.join(''), (letter) => letter.charCodeAt(0));
+}
+
 class Source {
-  constructor({ namespaces, pods }, random) {
-    this.namespaces = namespaces;
-    this.pods = pods;
+  /**
+   * @param {Config} config
+   * @param {() => number} random
+   */
+  constructor(config, random) {
+    this.config = config;
     this.random = random;
   }
 
+  /**
+   * @param {number} limit
+   * @returns {Batch}
+   */
   next(limit) {
     const paths = Array.from({ length: limit }, () => {
-      const namespace = Math.floor(this.random() * this.namespaces);
-      const pod = Math.floor(this.random() * this.pods);
+      const namespace = Math.floor(this.random() * this.config.namespaces);
+      const pod = Math.floor(this.random() * this.config.pods);
       return `/api/v1/namespaces/ns-${namespace}/pods/pod-${pod}?resourceVersion=0`;
     });
     // An empty column means 0 for every request: the first template, no body, no tag.
@@ -59,7 +80,7 @@ class Source {
       pathLen: paths.map((path) => path.length),
       bodyLen: [],
       tag: [],
-      arena: Uint8Array.from(paths.join(''), (letter) => letter.charCodeAt(0)),
+      arena: bytes(paths),
       extra: [],
       done: false,
     };
@@ -68,7 +89,15 @@ class Source {
 
 export const generator = {
   Source,
-  open(context, config) {
+  /**
+   * @param {OpenContext} context
+   * @param {string} json
+   * @returns {{ templates: Template[], requests: Source }}
+   */
+  open(context, json) {
+    /** @type {Config} */
+    const config = JSON.parse(json);
+    /** @type {Template} */
     const template = {
       series: 'GET /api/v1/namespaces/:namespace/pods/:name?resourceVersion=0',
       method: 'GET',
@@ -81,6 +110,6 @@ export const generator = {
     };
     // Shards of one run have the same seed.
     const random = seededRandom(Number(context.seed) ^ (context.shard << 24));
-    return { templates: [template], requests: new Source(JSON.parse(config), random) };
+    return { templates: [template], requests: new Source(config, random) };
   },
 };

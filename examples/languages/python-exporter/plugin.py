@@ -1,8 +1,9 @@
 """Writes a line of CSV for each kind of request in each phase."""
 
-import codecs
 import csv
+import io
 import json
+from typing import ClassVar
 
 from wit_world import exports
 from wit_world.exports.exporter import BeginContext
@@ -26,9 +27,11 @@ class Identity(exports.Identity):
 
 
 class Exporter(exports.Exporter):
+    # Every call gets a new object, so the class keeps what later calls need.
+    destination: ClassVar[str]
+
     def begin(self, context: BeginContext, config: str) -> None:
-        # Every call gets a new object. What the next ones need is kept in the class.
-        Exporter.sink = context.sink
+        Exporter.destination = context.sink
 
     def intervals(self, batch: str) -> None:
         """Seconds of the run that goes on. Only the whole is written here."""
@@ -36,8 +39,8 @@ class Exporter(exports.Exporter):
     def finish(self, reports: list[str]) -> None:
         # When runs are compared, the first report is the comparison, and theirs follow.
         report = json.loads(reports[0])
-        output = sink.open(self.sink, "")
-        table = csv.writer(codecs.getwriter("utf-8")(output), quoting=csv.QUOTE_NONNUMERIC)
+        lines = io.StringIO()
+        table = csv.writer(lines, quoting=csv.QUOTE_NONNUMERIC)
         table.writerow(["phase", "series", "count", "p50_ns", "p99_ns"])
         for phase in report["phases"]:
             for series in phase["series"]:
@@ -46,4 +49,7 @@ class Exporter(exports.Exporter):
                 p50, p99 = map(times["percentiles_ns"].get, ["p50", "p99"])
                 names = [text(phase["name"]), text(series["name"])]
                 table.writerow([*names, times["count"], p50, p99])
+        output = sink.open(self.destination, "")
+        for line in lines.getvalue().splitlines(keepends=True):
+            output.write(line.encode())
         output.finish()

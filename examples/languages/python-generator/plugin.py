@@ -2,6 +2,7 @@
 
 import json
 from random import Random
+from typing import Any
 
 from wit_world import exports
 from wit_world.exports import generator
@@ -40,9 +41,9 @@ class Identity(exports.Identity):
 
 
 class Source(generator.Source):
-    def __init__(self, namespaces: int, pods: int, random: Random):
-        self.namespaces = namespaces
-        self.pods = pods
+    def __init__(self, config: dict[str, Any], random: Random) -> None:
+        self.namespaces: int = config["namespaces"]
+        self.pods: int = config["pods"]
         self.random = random
 
     def path(self) -> bytes:
@@ -80,4 +81,4 @@ class Generator(exports.Generator):
             capture=[],
             hints=[],
         )
-        return generator.Opened([template], Source(**json.loads(config), random=random))
+        return generator.Opened([template], Source(json.loads(config), random))

@@ -9,6 +9,7 @@
 
 pub mod generated;
 mod manual;
+mod optional;
 mod signature;
 
 use std::{

@@ -1,0 +1,27 @@
+"""Applies the blocks of changes in the README of a plugin project, the working directory, as a reader would."""
+
+import re
+import sys
+from pathlib import Path
+
+
+def side(hunk: str, left_out: str) -> str:
+    """The lines of a hunk before it is applied, or after."""
+    return "".join(line[1:] + "\n" for line in hunk.splitlines() if not line.startswith(left_out))
+
+
+def apply(path: Path, hunk: str) -> None:
+    text = "\n" + (path.read_text() if path.exists() else "")
+    before, after = side(hunk, "+"), side(hunk, "-")
+    if not before:
+        text += "\n" + after
+    elif text.count("\n" + before) == 1:
+        text = text.replace("\n" + before, "\n" + after)
+    else:
+        sys.exit(f"README.md: {path} does not have these lines exactly once:\n{before}")
+    path.write_text(text.lstrip("\n"))
+
+
+for name, block in re.findall(r"^```diff (\S+)\n(.*?)^```", Path("README.md").read_text(), re.MULTILINE | re.DOTALL):
+    for hunk in block.split("@@\n"):
+        apply(Path(name), hunk)
