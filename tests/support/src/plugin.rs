@@ -8,7 +8,10 @@ use std::{
     sync::{Mutex, PoisonError},
 };
 
-use crate::folders::{repository, target};
+use crate::{
+    folders::{repository, target},
+    program::fail,
+};
 
 /// Folders of projects that were built, with where their components are.
 static BUILT: Mutex<Option<HashMap<PathBuf, PathBuf>>> = Mutex::new(None);
@@ -97,7 +100,8 @@ fn cargo_build(project: &Path) -> PathBuf {
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");
     // Without a time limit: on a busy machine a first build takes longer than any wait of a test.
-    let built = command.output().expect("cargo starts");
+    let built = command.output();
+    let built = built.unwrap_or_else(|error| fail(&format!("cannot start cargo: {error}")));
     let said = String::from_utf8_lossy(&built.stderr);
     assert!(built.status.success(), "{}: {said}", project.display());
     target.join("wasm32-wasip2/release")

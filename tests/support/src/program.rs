@@ -191,7 +191,7 @@ pub fn signal(process: u32, signal: &str) {
 
 #[track_caller]
 #[expect(clippy::panic, reason = "a failure here is a failed test")]
-fn fail(why: &str) -> ! {
+pub(crate) fn fail(why: &str) -> ! {
     panic!("{why}")
 }
 
