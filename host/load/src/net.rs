@@ -25,6 +25,8 @@ pub(crate) mod pool;
 pub(crate) mod prepared;
 mod proxy;
 mod socket;
+pub(crate) mod stream;
+mod tls;
 mod watch;
 
 pub use lost::{ConnectError, Stage};

@@ -15,12 +15,13 @@ use std::{
 use tokio::task::spawn_local;
 
 use super::{
-    dial::{ByteStream, Dialer},
+    dial::Dialer,
     exchange::{Clients, Completion, End, Event, Exchange},
     http1_socket::{Driver, Http1Socket},
     http2_socket::Http2Socket,
     lost::ConnectError,
     prepared::Overrides,
+    stream::ByteStream,
 };
 use crate::plan::Protocol;
 
@@ -44,6 +45,8 @@ pub(crate) struct Connection {
     /// The clients that use the connection; none between phases.
     clients: RefCell<Option<Rc<dyn Clients>>>,
     is_closed: Cell<bool>,
+    /// Number of clients that wait for an answer on it. The phase keeps the count.
+    pub(crate) in_flight: Cell<u32>,
 }
 
 #[derive(Clone, Debug)]
@@ -107,6 +110,7 @@ impl Connection {
             waiting: RefCell::default(),
             clients: RefCell::default(),
             is_closed: Cell::new(false),
+            in_flight: Cell::new(0),
         });
         connection.dial().await?;
         Ok((connection, started.elapsed()))
@@ -132,6 +136,7 @@ impl Connection {
 
     pub(crate) fn set_clients(&self, clients: Option<Rc<dyn Clients>>) {
         *self.clients.borrow_mut() = clients;
+        self.in_flight.set(0);
     }
 
     fn room(&self) -> usize {

@@ -13,30 +13,15 @@ use nix::{
     errno::Errno,
     sys::resource::{Resource, getrlimit},
 };
-use tokio::{
-    io::{AsyncBufRead, AsyncWrite},
-    net::TcpStream,
-};
-use tokio_rustls::{TlsConnector, client::TlsStream};
+use tokio::net::TcpStream;
 
 use super::{
     keepalive,
     lost::{ConnectError, Lost, Stage},
     socket::{Stamp, StampedSocket},
+    stream::ByteStream,
 };
-use crate::plan::{EngineConfig, Protocol, Target};
-
-/// Read buffer of an HTTP/2 connection: much larger than a TLS record, so that a read brings many answers.
-const HTTP2_BUFFER_BYTES: usize = 64 * 1024;
-/// Read buffer of an HTTP/1.1 socket: one answer at a time, and there is a socket per client.
-const HTTP1_BUFFER_BYTES: usize = 20 * 1024;
-
-/// A byte stream to the server, with or without TLS.
-pub(crate) type ByteStream = Box<dyn Bytestream>;
-
-pub(crate) trait Bytestream: AsyncBufRead + AsyncWrite + Unpin {}
-
-impl<T: AsyncBufRead + AsyncWrite + Unpin> Bytestream for T {}
+use crate::plan::{EngineConfig, Protocol, Target, Tls};
 
 pub(crate) struct Dialed {
     pub(crate) stream: ByteStream,
@@ -47,7 +32,8 @@ pub(crate) struct Dialed {
 /// Opens connections to one target.
 pub(crate) struct Dialer {
     target: Arc<Target>,
-    connector: Option<TlsConnector>,
+    /// The settings of the target, with ALPN.
+    tls: Option<Tls>,
     protocol: Protocol,
     timeout: Duration,
     kernel_timestamps: bool,
@@ -55,17 +41,20 @@ pub(crate) struct Dialer {
 
 impl Dialer {
     pub(crate) fn new(target: Arc<Target>, config: &EngineConfig) -> Self {
-        let connector = target.tls.as_ref().map(|tls| {
+        let tls = target.tls.as_ref().map(|tls| {
             let mut client = (*tls.config).clone();
             client.alpn_protocols = vec![match config.protocol {
                 Protocol::Http2 => b"h2".to_vec(),
                 Protocol::Http1 => b"http/1.1".to_vec(),
             }];
-            TlsConnector::from(Arc::new(client))
+            Tls {
+                config: Arc::new(client),
+                ..tls.clone()
+            }
         });
         Self {
             target,
-            connector,
+            tls,
             protocol: config.protocol,
             timeout: config.connect_timeout,
             kernel_timestamps: config.kernel_timestamps,
@@ -121,20 +110,13 @@ impl Dialer {
                 self.within(started, Stage::Proxy, &address, tunnel).await?
             }
         };
-        let buffer_bytes = match self.protocol {
-            Protocol::Http2 => HTTP2_BUFFER_BYTES,
-            Protocol::Http1 => HTTP1_BUFFER_BYTES,
-        };
-        let socket = StampedSocket::new(stream, buffer_bytes, self.kernel_timestamps);
+        let socket = StampedSocket::new(stream, self.kernel_timestamps);
         let stamp = socket.stamp();
-        let stream: ByteStream = match &self.connector {
-            None => Box::new(socket),
-            Some(connector) => {
-                let shake = self.shake_hands(connector, socket, &address);
-                let tls = self.within(started, Stage::Tls, &address, shake).await?;
-                Box::new(tls)
-            }
-        };
+        let mut stream = ByteStream::new(socket);
+        if let Some(tls) = &self.tls {
+            let shake = self.shake_hands(&mut stream, tls, &address);
+            self.within(started, Stage::Tls, &address, shake).await?;
+        }
         Ok(Dialed {
             stream,
             stamp,
@@ -210,32 +192,26 @@ impl Dialer {
 
     async fn shake_hands(
         &self,
-        connector: &TlsConnector,
-        socket: StampedSocket,
+        stream: &mut ByteStream,
+        tls: &Tls,
         address: &str,
-    ) -> Result<TlsStream<StampedSocket>, ConnectError> {
-        let Some(settings) = &self.target.tls else {
-            return Err(ConnectError::other(address, Stage::Tls, "no TLS settings"));
-        };
-        let tls = connector
-            .connect(settings.server_name.clone(), socket)
-            .await
-            .map_err(|error| {
-                if error.to_string().contains("NoApplicationProtocol") {
-                    let lost = Lost::Refused(Stage::Tls);
-                    ConnectError::new(address, Stage::Tls, &error, lost)
-                        .hint("the server offers no common protocol; try --disable-http2")
-                } else {
-                    ConnectError::new(address, Stage::Tls, &error, Lost::from(&error))
-                }
-            })?;
-        if self.protocol == Protocol::Http2 && tls.get_ref().1.alpn_protocol() != Some(b"h2") {
+    ) -> Result<(), ConnectError> {
+        let protocol = stream.encrypt(tls).await.map_err(|error| {
+            if error.to_string().contains("NoApplicationProtocol") {
+                let lost = Lost::Refused(Stage::Tls);
+                ConnectError::new(address, Stage::Tls, &error, lost)
+                    .hint("the server offers no common protocol; try --disable-http2")
+            } else {
+                ConnectError::new(address, Stage::Tls, &error, Lost::from(&error))
+            }
+        })?;
+        if self.protocol == Protocol::Http2 && protocol != Some(b"h2") {
             let why = "the server did not agree on HTTP/2 (ALPN h2)";
             let lost = Lost::Refused(Stage::Tls);
             return Err(ConnectError::new(address, Stage::Tls, why, lost)
                 .hint("use --disable-http2 for this server"));
         }
-        Ok(tls)
+        Ok(())
     }
 }
 

@@ -16,12 +16,13 @@ use hyper_util::rt::TokioIo;
 use tokio::{sync::Notify, task::AbortHandle};
 
 use super::{
-    dial::{ByteStream, Dialer},
+    dial::Dialer,
     exchange::{Clients, End, Event, Exchange},
     http2::Step,
     lost::{ConnectError, Lost, Stage},
     prepared::Overrides,
     socket::Stamp,
+    stream::ByteStream,
 };
 
 /// Moves data between hyper and the socket; must be polled for that.

@@ -16,15 +16,16 @@ use std::{
 };
 
 use http::Method;
-use tokio::io::{AsyncBufRead as _, AsyncWrite as _};
+use tokio::io::AsyncWrite as _;
 
 use super::{
-    dial::{ByteStream, Dialer},
+    dial::Dialer,
     exchange::{End, Event, Exchange},
     http2::{self, Machine, Receiver, Response, Step},
     lost::{ConnectError, Lost, Stage},
     prepared::Overrides,
     socket::Stamp,
+    stream::{ByteStream, READ_BYTES},
 };
 
 /// Bytes that a task reads before it lets other connections run, so that small responses do not wait for a large body.
@@ -258,17 +259,16 @@ impl Http2Socket {
     fn read(&self, stream: &mut ByteStream, cx: &mut Context<'_>) -> Result<(), Lost> {
         let mut taken = 0;
         while taken < TURN_BYTES {
-            match Pin::new(&mut *stream).poll_fill_buf(cx) {
+            let mut result = Ok(());
+            let received = stream.poll_receive(cx, READ_BYTES, &mut |data| {
+                result = result.and_then(|()| self.machine.borrow_mut().receive(data));
+            });
+            result.map_err(Lost::Violation)?;
+            match received {
                 Poll::Pending => return Ok(()),
                 Poll::Ready(Err(error)) => return Err(Lost::from(&error)),
-                Poll::Ready(Ok([])) => return Err(Lost::Closed),
-                Poll::Ready(Ok(bytes)) => {
-                    let count = bytes.len();
-                    let result = self.machine.borrow_mut().receive(bytes);
-                    Pin::new(&mut *stream).consume(count);
-                    result.map_err(Lost::Violation)?;
-                    taken += count;
-                }
+                Poll::Ready(Ok(0)) => return Err(Lost::Closed),
+                Poll::Ready(Ok(count)) => taken += count,
             }
         }
         // Wakes this task again after other tasks have run and the runtime has polled the sockets.

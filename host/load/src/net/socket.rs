@@ -1,23 +1,15 @@
 //! A TCP socket that records when the kernel received the data of the last read.
-//!
-//! This is the layer below TLS. It reads up to 64 KiB at once into its own buffer, so that one system call brings many responses:
-//! rustls asks for 4 KiB at a time, and a TLS record has up to 16 KiB. A [`Stamp`] holds the time of the latest read for the
-//! exchanges on the connection.
 
 use std::{
     cell::Cell,
-    io::{self, IoSlice},
+    io,
     os::fd::AsRawFd,
-    pin::Pin,
     rc::Rc,
     task::{Context, Poll, ready},
     time::{Instant, SystemTime},
 };
 
-use tokio::{
-    io::{AsyncBufRead, AsyncRead, AsyncWrite, Interest, ReadBuf},
-    net::TcpStream,
-};
+use tokio::{io::Interest, net::TcpStream};
 
 /// True if the kernel can report when it received data.
 pub const KERNEL_STAMPS: bool = cfg!(target_os = "linux");
@@ -43,18 +35,14 @@ impl Stamp {
 
 #[derive(Debug)]
 pub(crate) struct StampedSocket {
-    io: TcpStream,
-    buffer: Box<[u8]>,
-    /// Start of the unread part of the buffer.
-    start: usize,
-    end: usize,
+    pub(super) io: TcpStream,
     stamp: Rc<Stamp>,
     /// Buffer for the kernel's timestamp; empty if timestamps are off or not supported.
     control: Vec<u8>,
 }
 
 impl StampedSocket {
-    pub(crate) fn new(stream: TcpStream, buffer_bytes: usize, kernel_timestamps: bool) -> Self {
+    pub(crate) fn new(stream: TcpStream, kernel_timestamps: bool) -> Self {
         let control = if kernel_timestamps {
             kernel::enable(&stream)
         } else {
@@ -62,9 +50,6 @@ impl StampedSocket {
         };
         Self {
             io: stream,
-            buffer: vec![0; buffer_bytes].into_boxed_slice(),
-            start: 0,
-            end: 0,
             stamp: Stamp::new(),
             control,
         }
@@ -72,6 +57,32 @@ impl StampedSocket {
 
     pub(crate) fn stamp(&self) -> Rc<Stamp> {
         Rc::clone(&self.stamp)
+    }
+
+    /// Reads once. Returns the number of bytes, which is 0 if the server has closed the connection.
+    pub(crate) fn poll_receive(
+        &mut self,
+        cx: &mut Context<'_>,
+        buffer: &mut [u8],
+    ) -> Poll<io::Result<usize>> {
+        loop {
+            ready!(self.io.poll_read_ready(cx))?;
+            match receive(&self.io, buffer, &mut self.control, &self.stamp) {
+                Ok(count) => {
+                    // A short read means that the socket is empty. Clear its readiness here, to avoid another read that would
+                    // find nothing; epoll reports data that arrives later.
+                    if 0 < count && count < buffer.len() {
+                        let empty = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
+                        let _ = self.io.try_io(Interest::READABLE, empty);
+                    }
+                    return Poll::Ready(Ok(count));
+                }
+                // The socket was not ready after all; the loop waits until it is.
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Poll::Ready(Err(error)),
+            }
+        }
     }
 }
 
@@ -96,82 +107,6 @@ fn receive(
     let received = age.and_then(|age| now.checked_sub(age)).unwrap_or(now);
     stamp.received.set(received);
     Ok(count)
-}
-
-impl AsyncBufRead for StampedSocket {
-    fn poll_fill_buf(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<&[u8]>> {
-        let this = self.get_mut();
-        while this.start == this.end {
-            ready!(this.io.poll_read_ready(cx))?;
-            match receive(&this.io, &mut this.buffer, &mut this.control, &this.stamp) {
-                Ok(0) => return Poll::Ready(Ok(&[])),
-                Ok(count) => {
-                    // A short read means that the socket is empty. Clear its readiness here, to avoid another read that would
-                    // find nothing; epoll reports data that arrives later.
-                    if count < this.buffer.len() {
-                        let empty = || Err::<(), _>(io::ErrorKind::WouldBlock.into());
-                        let _ = this.io.try_io(Interest::READABLE, empty);
-                    }
-                    (this.start, this.end) = (0, count);
-                }
-                // The socket was not ready after all; the loop waits until it is.
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => return Poll::Ready(Err(error)),
-            }
-        }
-        let unread = this.buffer.get(this.start..this.end).unwrap_or_default();
-        Poll::Ready(Ok(unread))
-    }
-
-    fn consume(self: Pin<&mut Self>, bytes: usize) {
-        let this = self.get_mut();
-        this.start = this.end.min(this.start + bytes);
-    }
-}
-
-impl AsyncRead for StampedSocket {
-    fn poll_read(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        out: &mut ReadBuf<'_>,
-    ) -> Poll<io::Result<()>> {
-        let unread = ready!(self.as_mut().poll_fill_buf(cx))?;
-        let count = unread.len().min(out.remaining());
-        out.put_slice(unread.get(..count).unwrap_or_default());
-        self.consume(count);
-        Poll::Ready(Ok(()))
-    }
-}
-
-impl AsyncWrite for StampedSocket {
-    fn poll_write(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        bytes: &[u8],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().io).poll_write(cx, bytes)
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        parts: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.get_mut().io).poll_write_vectored(cx, parts)
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        self.io.is_write_vectored()
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.get_mut().io).poll_shutdown(cx)
-    }
 }
 
 #[cfg(target_os = "linux")]

@@ -1,0 +1,188 @@
+//! The byte stream of a connection: a socket, with or without TLS.
+//!
+//! All connections of a thread read into one buffer. It is large, so that one system call brings many responses, and yet
+//! stays in the processor's cache.
+
+use std::{
+    cell::{Cell, RefCell},
+    future::poll_fn,
+    io, mem,
+    pin::Pin,
+    task::{Context, Poll, ready},
+};
+
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+
+use super::{socket::StampedSocket, tls::Tls};
+use crate::plan;
+
+/// Most bytes of one read.
+pub(crate) const READ_BYTES: usize = 128 << 10;
+/// Most bytes that are encrypted before they are written.
+const WRITE_BYTES: usize = 64 << 10;
+/// rustls takes handshake messages of up to 64 KiB, and keeps them with their records until they are whole.
+const MAX_REST_BYTES: usize = 128 << 10;
+
+thread_local! {
+    static BUFFER: RefCell<Box<[u8]>> = RefCell::new(vec![0; MAX_REST_BYTES + READ_BYTES].into());
+    static LARGEST_READ: Cell<usize> = const { Cell::new(0) };
+}
+
+/// The most bytes that a socket of this thread has had at once since the last call.
+pub(crate) fn take_largest_read() -> usize {
+    LARGEST_READ.take()
+}
+
+pub(crate) struct ByteStream {
+    socket: StampedSocket,
+    tls: Option<Tls>,
+    /// Data that came with the handshake, or did not fit into the buffer of hyper.
+    unread: Vec<u8>,
+}
+
+impl ByteStream {
+    pub(crate) fn new(socket: StampedSocket) -> Self {
+        Self {
+            socket,
+            tls: None,
+            unread: Vec::new(),
+        }
+    }
+
+    /// Does the TLS handshake. Returns the protocol that the server has chosen by ALPN.
+    pub(crate) async fn encrypt(&mut self, settings: &plan::Tls) -> io::Result<Option<&[u8]>> {
+        self.tls = Some(Tls::new(settings)?);
+        let mut early = Vec::new();
+        loop {
+            poll_fn(|cx| self.poll_output(cx)).await?;
+            if !self.tls.as_ref().is_some_and(Tls::is_handshaking) {
+                self.unread = early;
+                return Ok(self.tls.as_ref().and_then(Tls::alpn_protocol));
+            }
+            let mut take = |data: &[u8]| early.extend_from_slice(data);
+            if poll_fn(|cx| self.poll_receive(cx, READ_BYTES, &mut take)).await? == 0 {
+                let why = "the server closed the connection during the handshake";
+                return Err(io::Error::new(io::ErrorKind::UnexpectedEof, why));
+            }
+        }
+    }
+
+    /// Reads at most `limit` bytes, and passes the data in them to `take`. Returns how many were read, which is 0 if the server
+    /// has closed the connection. `take` must not read any stream.
+    pub(crate) fn poll_receive(
+        &mut self,
+        cx: &mut Context<'_>,
+        limit: usize,
+        take: &mut dyn FnMut(&[u8]),
+    ) -> Poll<io::Result<usize>> {
+        if !self.unread.is_empty() {
+            take(&self.unread);
+            return Poll::Ready(Ok(mem::take(&mut self.unread).len()));
+        }
+        if let Some(tls) = &self.tls {
+            tls.check()?;
+            if tls.is_closed {
+                return Poll::Ready(Ok(0));
+            }
+        }
+        let received = BUFFER.with_borrow_mut(|buffer| {
+            let rest = self.tls.as_ref().map_or(&[][..], |tls| &tls.rest);
+            let Some(buffer) = buffer.get_mut(..rest.len() + limit) else {
+                let why = "the server's TLS handshake is too long";
+                return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, why)));
+            };
+            let (front, room) = buffer.split_at_mut(rest.len());
+            let count = ready!(self.socket.poll_receive(cx, room))?;
+            // After a read that fills its room, the socket may have any amount.
+            let had = if count == limit { usize::MAX } else { count };
+            LARGEST_READ.set(LARGEST_READ.get().max(had));
+            front.copy_from_slice(rest);
+            let (filled, _) = buffer.split_at_mut(rest.len() + count);
+            match &mut self.tls {
+                Some(tls) => tls.receive(filled, take)?,
+                None => take(filled),
+            }
+            Poll::Ready(Ok(count))
+        });
+        match received {
+            Poll::Ready(Err(_)) => {
+                // The output may have an alert; it is not worth waiting for.
+                let _ = self.poll_output(cx);
+                received
+            }
+            // Without `close_notify`, an HTTP/1.1 body that ends with the connection may have been cut.
+            Poll::Ready(Ok(0)) if self.tls.as_ref().is_some_and(|tls| !tls.is_handshaking()) => {
+                let why = "the server closed the connection without ending TLS";
+                Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, why)))
+            }
+            _ => received,
+        }
+    }
+
+    /// Writes the TLS records that are waiting.
+    fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while let Some(tls) = self.tls.as_mut().filter(|tls| !tls.output.is_empty()) {
+            match ready!(Pin::new(&mut self.socket.io).poll_write(cx, &tls.output))? {
+                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
+                count => drop(tls.output.drain(..count)),
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncRead for ByteStream {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        out: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        let (this, room) = (self.get_mut(), out.remaining());
+        while room > 0 && out.remaining() == room {
+            let mut unread = Vec::new();
+            let received = ready!(this.poll_receive(cx, room.min(READ_BYTES), &mut |data| {
+                let (fitting, more) = data.split_at(data.len().min(out.remaining()));
+                out.put_slice(fitting);
+                unread.extend_from_slice(more);
+            }));
+            this.unread = unread;
+            match received {
+                // An error of TLS comes again with the next read, after the data that was before it.
+                Err(error) if out.remaining() == room => return Poll::Ready(Err(error)),
+                Ok(0) | Err(_) => break,
+                Ok(_) => {}
+            }
+        }
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl AsyncWrite for ByteStream {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        let this = self.get_mut();
+        ready!(this.poll_output(cx))?;
+        let Some(tls) = &mut this.tls else {
+            return Pin::new(&mut this.socket.io).poll_write(cx, bytes);
+        };
+        let (bytes, _) = bytes.split_at(bytes.len().min(WRITE_BYTES));
+        tls.send(bytes)?;
+        // The flush that follows waits for the socket.
+        let _ = this.poll_output(cx)?;
+        Poll::Ready(Ok(bytes.len()))
+    }
+
+    fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        self.get_mut().poll_output(cx)
+    }
+
+    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        let this = self.get_mut();
+        this.tls.as_mut().map_or(Ok(()), Tls::close)?;
+        ready!(this.poll_output(cx))?;
+        Pin::new(&mut this.socket.io).poll_shutdown(cx)
+    }
+}
