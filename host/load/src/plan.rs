@@ -130,9 +130,9 @@ pub struct EngineConfig {
     pub max_backlog: Option<u64>,
     /// Arrivals within one tick are sent together; zero sends each at its own time.
     pub tick: Duration,
-    /// Longest pause before sockets are read, so that one read brings several responses; zero = no pause. Never used without
-    /// the kernel's timestamps. The pause is at most an eighth of the time that fast responses take, and never delays an
-    /// arrival.
+    /// Longest pause before sockets are read, so that one read brings several responses. The pause is at most an eighth of the
+    /// time that fast responses take, and never delays an arrival. A response that is alone on its connection keeps its exact
+    /// time, and may wait longer. Zero = no pause of either kind, as without the kernel's timestamps.
     pub pile_up: Duration,
     /// Let the kernel record when data was received, where it can.
     pub kernel_timestamps: bool,
@@ -149,6 +149,15 @@ pub struct EngineConfig {
 }
 
 impl EngineConfig {
+    /// Zero without the kernel's timestamps: responses that are read later would seem to have taken longer.
+    pub(crate) fn usable_pile_up(&self) -> Duration {
+        if crate::net::KERNEL_STAMPS && self.kernel_timestamps {
+            self.pile_up
+        } else {
+            Duration::ZERO
+        }
+    }
+
     /// Most arrivals of a phase that wait for a free client.
     #[must_use]
     pub fn max_backlog_of(&self, plan: &PhasePlan) -> u64 {

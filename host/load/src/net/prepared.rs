@@ -24,6 +24,8 @@ pub(crate) struct Prepared {
     pub(crate) pointers: Rc<Pointers>,
     /// Events are counted while a watch is still open, as it may be held for an hour.
     pub(crate) watch_events: Rc<Cell<u64>>,
+    /// Size of the largest successful answer so far.
+    pub(crate) largest_answer: Cell<Option<u64>>,
     /// Where to note the versions of objects; none unless the phase both writes and watches the resource.
     pub(crate) versions: Option<VersionLog>,
 }

@@ -6,13 +6,18 @@
 //!
 //! The kernel reports only when the last bytes of a read were received. So the first of several responses in a read seems to
 //! have taken longer, at most by the length of the sleep. Therefore the sleep is short compared to the time that fast responses
-//! take.
+//! take. An answer that is alone on its connection has an exact time, so [`trickle`] may sleep longer.
+
+mod trickle;
 
 use std::{
-    cell::Cell,
+    cell::RefCell,
     thread,
     time::{Duration, Instant},
 };
+
+use self::trickle::Trickle;
+use crate::net::stream::take_largest_read;
 
 /// Average number of streams in flight per connection from which on responses are left to pile up.
 const MANY: u32 = 4;
@@ -21,58 +26,98 @@ const NEAR: Duration = Duration::from_micros(150);
 /// Sleeping for a shorter time costs more CPU time than it saves.
 const SHORTEST: Duration = Duration::from_micros(10);
 /// The sleep takes at most this fraction (an eighth) of the time of fast responses.
-const PART_OF_FAST: u64 = 8;
-/// Assumed time of fast responses until there was a response.
-const FIRST_FAST_NS: u64 = 100_000;
+const PART_OF_FAST: u32 = 8;
+
+/// The requests that the clients of a thread are handling.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Traffic {
+    /// Number of clients that are waiting for an answer.
+    pub(crate) in_flight: u32,
+    /// Number of connections on which a client is waiting for an answer.
+    pub(crate) connections_in_use: u32,
+    /// True if each request is alone on its connection, and needs no reaction before its answer has ended.
+    pub(crate) can_wait: bool,
+}
 
 /// The input of [`before_park`], which the phase keeps up to date.
-#[derive(Debug)]
-pub(crate) struct Park {
-    in_flight: Cell<u32>,
-    connections: Cell<u32>,
-    /// Time of fast responses: one response in seventeen is faster.
-    fast_ns: Cell<u64>,
-    pile_up: Cell<Duration>,
-    next_due: Cell<Option<Instant>>,
+#[derive(Clone, Copy, Debug)]
+struct Park {
+    traffic: Traffic,
+    connections: u32,
+    /// Time of fast responses: one response in seventeen is faster. Zero until there was a response.
+    fast_ns: u64,
+    pile_up: Duration,
+    next_due: Option<Instant>,
+    trickle: Trickle,
 }
 
 thread_local! {
     // Thread-local, because the runtime calls `before_park` on the shard's thread without arguments.
-    static PARK: Park = const {
-        Park {
-            in_flight: Cell::new(0),
-            connections: Cell::new(1),
-            fast_ns: Cell::new(FIRST_FAST_NS),
-            pile_up: Cell::new(Duration::ZERO),
-            next_due: Cell::new(None),
+    static PARK: RefCell<Park> = const { RefCell::new(Park::new(Duration::ZERO, 1)) };
+}
+
+impl Park {
+    const fn new(pile_up: Duration, connections: u32) -> Self {
+        Self {
+            traffic: Traffic {
+                in_flight: 0,
+                connections_in_use: 0,
+                can_wait: false,
+            },
+            connections,
+            fast_ns: 0,
+            pile_up,
+            next_due: None,
+            trickle: Trickle::new(),
         }
-    };
+    }
+
+    fn pause(&mut self) -> Option<Duration> {
+        if self.pile_up.is_zero() {
+            return None;
+        }
+        let fast = Duration::from_nanos(self.fast_ns);
+        let until_due = (self.next_due).map(|due| due.saturating_duration_since(Instant::now()));
+        let limit = if self.traffic.can_wait {
+            until_due.unwrap_or(Duration::MAX)
+        } else {
+            Duration::ZERO
+        };
+        let Traffic {
+            in_flight,
+            connections_in_use,
+            ..
+        } = self.traffic;
+        let crowd = Crowd::of(in_flight, connections_in_use, self.connections);
+        let trickling = self.trickle.next(take_largest_read(), fast, limit);
+        trickling.or_else(|| pause(crowd, self.pile_up.min(fast / PART_OF_FAST), until_due))
+    }
 }
 
 /// Resets the state for the next phase.
 pub(crate) fn configure(pile_up: Duration, connections: u32) {
-    PARK.with(|park| {
-        park.pile_up.set(pile_up);
-        park.connections.set(connections.max(1));
-        park.fast_ns.set(FIRST_FAST_NS);
-        park.next_due.set(None);
-    });
+    PARK.set(Park::new(pile_up, connections.max(1)));
 }
 
-/// Sets how many exchanges are in flight on this thread.
-pub(crate) fn set_in_flight(count: u32) {
-    PARK.with(|park| park.in_flight.set(count));
+pub(crate) fn set_traffic(traffic: Traffic) {
+    PARK.with_borrow_mut(|park| park.traffic = traffic);
 }
 
 pub(crate) fn note_answer(service_ns: u64) {
-    PARK.with(|park| park.fast_ns.set(fast(park.fast_ns.get(), service_ns)));
+    PARK.with_borrow_mut(|park| {
+        park.fast_ns = fast(park.fast_ns, service_ns);
+        park.trickle.note_answer();
+    });
 }
 
 /// Updates the estimated time of fast responses. A faster response lowers it by 1/16, a slower one raises it by 1/256, so it
-/// settles where one response in seventeen is faster.
+/// settles where one response in seventeen is faster. The first response may have been slow by chance, so a much faster one
+/// lowers the estimate at once.
 fn fast(fast_ns: u64, service_ns: u64) -> u64 {
-    if service_ns < fast_ns {
-        fast_ns - fast_ns / 16
+    if fast_ns == 0 {
+        service_ns
+    } else if service_ns < fast_ns {
+        (fast_ns - fast_ns / 16).min(service_ns.saturating_mul(4))
     } else {
         fast_ns + fast_ns / 256 + 1
     }
@@ -80,24 +125,14 @@ fn fast(fast_ns: u64, service_ns: u64) -> u64 {
 
 /// Sets when the next arrival is due.
 pub(crate) fn set_next_due(moment: Option<Instant>) {
-    PARK.with(|park| park.next_due.set(moment));
+    PARK.with_borrow_mut(|park| park.next_due = moment);
 }
 
 /// Called by the runtime before the thread waits for events.
 pub(crate) fn before_park() {
-    PARK.with(|park| {
-        let longest = park.pile_up.get();
-        if longest.is_zero() {
-            return;
-        }
-        let short = Duration::from_nanos(park.fast_ns.get() / PART_OF_FAST);
-        let crowd = Crowd::of(park.in_flight.get(), park.connections.get());
-        let due = park.next_due.get();
-        let until_due = due.map(|due| due.saturating_duration_since(Instant::now()));
-        if let Some(pause) = pause(crowd, longest.min(short), until_due) {
-            thread::sleep(pause);
-        }
-    });
+    if let Some(pause) = PARK.with_borrow_mut(Park::pause) {
+        thread::sleep(pause);
+    }
 }
 
 /// How many streams are in flight per connection.
@@ -110,8 +145,8 @@ enum Crowd {
 }
 
 impl Crowd {
-    fn of(in_flight: u32, connections: u32) -> Self {
-        if in_flight <= connections {
+    fn of(in_flight: u32, connections_in_use: u32, connections: u32) -> Self {
+        if in_flight <= connections_in_use {
             Self::One
         } else if in_flight < MANY * connections {
             Self::Few

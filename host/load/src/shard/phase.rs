@@ -3,6 +3,11 @@
 //! When an answer arrives, it is recorded, the next arrival is taken and its request is sent, all in one call, from
 //! [`Phase::completed`] to [`Phase::send_on_stream`]. Nothing here waits; that is done by the tasks in [`super::run`].
 
+mod arrivals;
+mod doze;
+mod end;
+mod waits;
+
 use std::{
     cell::RefCell,
     collections::VecDeque,
@@ -16,11 +21,12 @@ use bytes::Bytes;
 use http::uri::PathAndQuery;
 use tokio::sync::Notify;
 
+use self::doze::Patience;
 use super::{
     alarms::Alarms,
     drain::Draining,
     feed::{Feed, FetchedRequest, Outcome},
-    park,
+    park::{self, Traffic},
     run::Assignment,
     templates::Templates,
     thread_time::ThreadTime,
@@ -38,7 +44,6 @@ use crate::{
     pace::{
         clock::{PhaseClock, as_ns},
         dispatch::{Arrival, Dispatch},
-        schedule::Arrivals,
     },
     request::{ExchangeKind, SourceError},
     stop::Stop,
@@ -46,12 +51,8 @@ use crate::{
 
 /// How often a request may be sent again after the server reported that it had not processed it.
 const MAX_RESENDS: u32 = 16;
-/// Pause before a source without requests is asked again, if there is no outcome in the meantime.
-const ASK_AGAIN: Duration = Duration::from_millis(1);
 /// A call of the source that takes no longer does not make a request late.
 const QUICK_CALL: Duration = Duration::from_millis(1);
-/// Longest time to spend, at the end of a phase, on fetching the arrival times that were due by then.
-const LONGEST_COUNT: Duration = Duration::from_secs(1);
 /// Watches that are to be held this long are held as long as the load goes on.
 const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
 /// One request is prefetched for each client, up to this many.
@@ -84,6 +85,7 @@ struct Request {
     sent: Option<Instant>,
     /// Total length of the pauses that the server asked for with Retry-After. They are not part of the service time.
     paused: Duration,
+    patience: Patience,
     resends: u32,
     retries: u32,
 }
@@ -165,6 +167,14 @@ pub(super) struct Phase {
     pub(super) busy: u32,
     /// Number of clients that are waiting for an answer.
     in_flight: u32,
+    /// Number of connections on which a client is waiting for an answer.
+    connections_in_use: u32,
+    /// Number of requests being handled, for each [`Patience`].
+    by_patience: [u32; 3],
+    /// True if answers may be read later than they arrive, as the kernel notes their time.
+    has_exact_stamps: bool,
+    /// How often a request was handed to a connection.
+    pub(super) sends: u64,
     pub(super) alarms: Alarms,
     pub(super) signals: Rc<Signals>,
     /// True if an arrival is due and waits for a free client.
@@ -252,6 +262,10 @@ impl Phase {
             idle: (0..clients.len() as u32).collect(),
             busy: 0,
             in_flight: 0,
+            connections_in_use: 0,
+            by_patience: [0; 3],
+            has_exact_stamps: !config.usable_pile_up().is_zero(),
+            sends: 0,
             // One alarm for each client, and one for the end of the wait for the last answers.
             alarms: Alarms::new(clients.len() + 1),
             clients,
@@ -296,8 +310,6 @@ impl Phase {
     pub(super) fn take_failure(&mut self) -> Option<SourceError> {
         self.failure.take()
     }
-
-    // From an answer to the client's next request:
 
     /// Records an answer, or sends the request again if the server did not process it or asked for a retry.
     fn completed(&mut self, answer: Completion) {
@@ -352,10 +364,19 @@ impl Phase {
             return State::Idle;
         };
         let is_in_flight = |state: &State| u32::from(matches!(state, State::Sent(_)));
-        self.in_flight += is_in_flight(&state);
+        let added = is_in_flight(&state);
         let before = mem::replace(&mut client.state, state);
-        self.in_flight -= is_in_flight(&before);
-        park::set_in_flight(self.in_flight);
+        let removed = is_in_flight(&before);
+        self.in_flight = self.in_flight + added - removed;
+        let on_connection = &client.connection.in_flight;
+        let was_in_use = on_connection.replace(on_connection.get() + added - removed) > 0;
+        self.connections_in_use += u32::from(on_connection.get() > 0);
+        self.connections_in_use -= u32::from(was_in_use);
+        park::set_traffic(Traffic {
+            in_flight: self.in_flight,
+            connections_in_use: self.connections_in_use,
+            can_wait: self.all_can_wait(Patience::Short),
+        });
         before
     }
 
@@ -373,8 +394,10 @@ impl Phase {
             ExchangeKind::Watch { .. } => self.clock.at_ns(Instant::now()),
             ExchangeKind::Request | ExchangeKind::Pages | ExchangeKind::WatchList => ended_ns,
         };
-        let was_held = matches!(self.enter(me, State::Idle), State::Holding(_));
         self.busy -= 1;
+        self.by_patience[request.patience as usize] -= 1;
+        let was_held = matches!(self.enter(me, State::Idle), State::Holding(_));
+        request.note_size(&answer);
         self.answered += 1;
         self.last_answer_ns = self.last_answer_ns.max(ended_ns);
         self.record(&request, &answer, ended_ns);
@@ -527,7 +550,7 @@ impl Phase {
             && let Some(client) = self.clients.get_mut(me as usize)
         {
             let deadlines = [self.deadline, claimed.fetched.deadline];
-            client.request = Some(Request {
+            let request = client.request.insert(Request {
                 fetched: claimed.fetched,
                 template: Rc::clone(template),
                 series,
@@ -535,9 +558,12 @@ impl Phase {
                 intended_ns: claimed.arrival.intended_ns,
                 sent: None,
                 paused: Duration::ZERO,
+                patience: Patience::None,
                 resends: 0,
                 retries: 0,
             });
+            request.patience = request.judge_patience();
+            self.by_patience[request.patience as usize] += 1;
             self.busy += 1;
             self.send(me, claimed.at);
         }
@@ -572,6 +598,7 @@ impl Phase {
         let is_first = request.sent.is_none();
         request.sent.get_or_insert(now);
         self.enter(me, State::Sent(stream));
+        self.sends += 1;
         if is_first {
             self.note_sent(series, intended_ns, now);
         }
@@ -583,362 +610,6 @@ impl Phase {
         if let Some(series) = self.recorder.series.get_mut(series) {
             series.sent += 1;
             series.late += u64::from(behind_ns > self.late_after_ns);
-        }
-    }
-
-    // Deadlines, ends of watches and retries:
-
-    fn set_alarm(&mut self, me: u32, due: Option<Instant>) {
-        if self.alarms.set(me, due) {
-            self.signals.runner.notify_one();
-        }
-    }
-
-    /// Starts the deadline of a request. It first covers the wait for a stream, and starts anew when the request is sent.
-    fn start_deadline(&mut self, me: u32, now: Instant) {
-        let client = self.clients.get(me as usize);
-        let deadline = client.and_then(|client| client.request.as_ref()?.deadline);
-        let end = deadline.and_then(|deadline| now.checked_add(deadline));
-        self.set_alarm(me, end);
-    }
-
-    /// Holds a watch open after its response headers have arrived.
-    fn hold(&mut self, me: u32) {
-        let Some(client) = self.clients.get_mut(me as usize) else {
-            return;
-        };
-        let wanted = client.request.as_ref().and_then(Request::hold);
-        if let Some(hold) = wanted
-            && let State::Sent(stream) = self.enter(me, State::Idle)
-        {
-            self.enter(me, State::Holding(stream));
-            let hold = if self.is_stopped || self.is_time_up {
-                Duration::ZERO
-            } else {
-                hold
-            };
-            self.set_alarm(me, Instant::now().checked_add(hold));
-            self.check_free_clients();
-            // The phase is closed just before its last request is sent, which may be this watch.
-            self.has_ended_watches = false;
-            self.end_last_watches();
-        }
-    }
-
-    /// Fails if all clients hold watches until the end of a load that only ends after further requests.
-    fn check_free_clients(&mut self) {
-        // The source may have said only after its last request that it has no more.
-        self.close_if_exhausted();
-        if !self.ends_by_count || self.is_over() || self.in_flight > 0 || !self.idle.is_empty() {
-            return;
-        }
-        let holds = |client: &Client| {
-            let request = client.request.as_ref();
-            matches!(client.state, State::Holding(_))
-                && request.is_some_and(Request::is_of_whole_load)
-        };
-        if self.clients.iter().all(holds) {
-            self.fail(SourceError {
-                code: "no-free-client".to_owned(),
-                message: format!(
-                    "all {} clients of a thread hold watches until the end of the load, so its other requests cannot be sent: \
-                     use more clients (--client), or end the load by --duration",
-                    self.clients.len()
-                ),
-            });
-        }
-    }
-
-    /// Ends the watches that are held as long as the load goes on, if there is nothing else to wait for.
-    fn end_last_watches(&mut self) {
-        let now = Instant::now();
-        if self.has_ended_watches
-            || !self.is_over()
-            || self.in_flight > 0
-            || self.draining.holds_watches(now)
-        {
-            return;
-        }
-        let is_waiting = |client: &Client| !matches!(client.state, State::Idle | State::Holding(_));
-        if self.clients.iter().any(is_waiting) {
-            return;
-        }
-        self.has_ended_watches = true;
-        for (me, client) in (0..).zip(&self.clients) {
-            let request = client.request.as_ref();
-            if request.is_some_and(Request::is_of_whole_load) {
-                self.alarms.set(me, Some(now));
-            }
-        }
-        self.signals.runner.notify_one();
-    }
-
-    /// Handles every alarm that is due.
-    pub(super) fn ring(&mut self) {
-        let now = Instant::now();
-        while let Some(me) = self.alarms.take_due(now) {
-            let Some(client) = self.clients.get_mut(me as usize) else {
-                self.give_up_unanswered(now);
-                continue;
-            };
-            match (&client.state, &mut client.request) {
-                (State::Paused { since, .. }, Some(request)) => {
-                    request.paused += now - *since;
-                    request.retries += 1;
-                    if let Some(series) = self.recorder.series.get_mut(request.series) {
-                        series.retries += 1;
-                    }
-                    self.send(me, now);
-                }
-                (State::Holding(_), _) => self.end_wait(me),
-                _ => self.give_up(me, End::Deadline),
-            }
-        }
-    }
-
-    /// Ends a watch or a pause early. The watch counts as a success; after a pause, the answer that asked for the retry is
-    /// recorded.
-    fn end_wait(&mut self, me: u32) {
-        match self.enter(me, State::Idle) {
-            State::Holding(stream) => {
-                if let Some(exchange) = stream.cancel() {
-                    self.finish(me, exchange.complete(End::Complete, Instant::now()));
-                }
-            }
-            State::Paused { answer, .. } => self.finish(me, answer),
-            other => {
-                self.enter(me, other);
-            }
-        }
-    }
-
-    /// Ends a client's request without an answer.
-    fn give_up(&mut self, me: u32, why: End) {
-        let exchange = match self.enter(me, State::Idle) {
-            State::Idle => return,
-            State::Sent(stream) | State::Holding(stream) => match stream.cancel() {
-                // The answer has already come, and will be recorded.
-                None => return,
-                exchange => exchange,
-            },
-            State::Queued | State::Paused { .. } => None,
-        };
-        if let Some(exchange) = exchange {
-            return self.finish(me, exchange.complete(why, Instant::now()));
-        }
-        let Some(client) = self.clients.get(me as usize) else {
-            return;
-        };
-        client.connection.leave(me);
-        let request = client.request.as_ref();
-        let was_sent = request.is_some_and(|request| request.sent.is_some());
-        let end = match why {
-            End::Deadline if !was_sent => End::NoStream,
-            why => why,
-        };
-        self.finish(me, Completion::without_answer(me, end));
-    }
-
-    // Arrivals, and requests for them:
-
-    /// Assigns due arrivals to free clients.
-    pub(super) fn release(&mut self) {
-        while let Some(&me) = self.idle.front()
-            && let Some(claimed) = self.claim(me)
-        {
-            self.idle.pop_front();
-            self.start(me, claimed);
-        }
-    }
-
-    /// Sends the requests that are due and prefetches more. Must be called again at the returned time, or when signalled.
-    pub(super) fn release_and_refill(&mut self) -> Option<Instant> {
-        self.release();
-        if let Err(error) = self.tell_source() {
-            self.fail(error);
-        }
-        let now = Instant::now();
-        self.needs_client = self.idle.is_empty();
-        let next_ns = self.dispatch.next_release_ns();
-        let next = next_ns
-            .filter(|_| !self.needs_client)
-            .filter(|_| !self.feed.is_empty())
-            .map(|ns| self.clock.moment(ns));
-        if self.feed.is_dry() {
-            let again = self.asked + ASK_AGAIN;
-            if now < again {
-                return Some(next.map_or(again, |next| next.min(again)));
-            }
-        } else {
-            // Refill only if there is enough time before the next release; otherwise refill after it.
-            let has_time = next.is_none_or(|next| next <= now || next > now + self.last_call);
-            if !self.is_feed_low() || (!has_time && self.feed.len() > 4) {
-                return next;
-            }
-        }
-        self.refill();
-        Some(now)
-    }
-
-    /// Passes outcomes to the source once there are many, or when its next arrival time may depend on them.
-    fn tell_source(&mut self) -> Result<(), SourceError> {
-        if !self.dispatch.lacks_times() {
-            return self.feed.send_outcomes_if_many();
-        }
-        self.feed.send_outcomes()?;
-        self.reschedule()?;
-        self.close_if_exhausted();
-        Ok(())
-    }
-
-    fn is_feed_low(&self) -> bool {
-        self.feed.is_below(self.clients.len().min(MAX_PREFETCH))
-    }
-
-    /// Asks the source for more requests, and for more arrival times if it provides them.
-    fn refill(&mut self) {
-        let was_empty = self.feed.is_empty();
-        self.asked = Instant::now();
-        let result = self.feed.refill();
-        self.last_call = self.asked.elapsed();
-        if was_empty && !self.feed.is_empty() {
-            self.fed_since_ns = self.clock.at_ns(Instant::now());
-        }
-        if let Err(error) = result.and_then(|()| self.reschedule()) {
-            self.fail(error);
-        }
-    }
-
-    /// Fetches as many arrival times as there are requests ready, if the source provides them.
-    pub(super) fn reschedule(&mut self) -> Result<(), SourceError> {
-        if !self.feed.owns_arrivals() {
-            return Ok(());
-        }
-        let Some(Arrivals::Replay(replay)) = self.dispatch.arrivals_mut() else {
-            return Ok(());
-        };
-        while !replay.is_ended() && replay.len() < self.feed.len().max(1) {
-            let times = self.feed.schedule()?;
-            if times.is_empty() {
-                // A source that reacts to outcomes may set the next time after one that is still to come.
-                let is_waiting = self.busy > 0 || replay.len() > 0 || self.feed.is_empty();
-                if !(self.feed.wants_outcomes() && is_waiting) {
-                    replay.end();
-                }
-                break;
-            }
-            if !replay.extend(&times) {
-                return Err(SourceError {
-                    code: "malformed-schedule".to_owned(),
-                    message: "arrival times must ascend over all calls of schedule".to_owned(),
-                });
-            }
-        }
-        Ok(())
-    }
-
-    // Ways to end the phase:
-    //
-    // - `close`: no more requests.
-    // - `end`: drop the arrivals that are due, then `close`.
-    // - `time_is_up`: `end` at the planned time, and close watches.
-    // - `stop`: `end` early, close watches, and retry nothing.
-    // - `hurry`: `stop` at the user's request, with a shorter wait for the last answers.
-    // - `abort`: `stop`, and cancel the requests in flight.
-    // - `fail`: `end` because the source failed, and `stop` all shards.
-
-    fn close_if_exhausted(&mut self) {
-        if self.is_over() {
-            return;
-        }
-        let is_out_of_requests = self.feed.is_over();
-        if self.dispatch.is_exhausted() {
-            self.close();
-        } else if is_out_of_requests {
-            self.dispatch.end_of_requests();
-            self.close();
-        }
-        if is_out_of_requests {
-            self.drain(Draining::cut_short);
-        }
-    }
-
-    fn close(&mut self) {
-        self.recorder.counters.unanswered += u64::from(self.busy);
-        self.closed = Some(self.progress());
-        self.drain(Draining::begin);
-        self.end_last_watches();
-        self.signals.pacer.notify_one();
-        self.signals.runner.notify_one();
-    }
-
-    /// Begins or shortens the wait for the last answers.
-    fn drain(&mut self, change: impl FnOnce(&mut Draining, Instant)) {
-        change(&mut self.draining, Instant::now());
-        self.set_alarm(self.clients.len() as u32, self.draining.end());
-    }
-
-    pub(super) fn time_is_up(&mut self) {
-        self.is_time_up = true;
-        self.end();
-        for (me, client) in (0..).zip(&self.clients) {
-            if matches!(client.state, State::Holding(_)) {
-                self.alarms.set(me, Some(Instant::now()));
-            }
-        }
-    }
-
-    fn end(&mut self) {
-        if self.is_over() {
-            return;
-        }
-        let now = Instant::now();
-        let now_ns = self.clock.at_ns(now);
-        self.dispatch.drop_due(now_ns);
-        // Arrival times are fetched from the source a few at a time, so fetch the rest of those that were due.
-        while self.dispatch.lacks_times() && now.elapsed() < LONGEST_COUNT {
-            if self.reschedule().is_err() || self.dispatch.lacks_times() {
-                break;
-            }
-            self.dispatch.drop_due(now_ns);
-        }
-        self.dispatch.end(now_ns);
-        self.close();
-    }
-
-    pub(super) fn fail(&mut self, error: SourceError) {
-        self.failure.get_or_insert(error);
-        self.end();
-        self.drain(Draining::cut_short);
-        self.all_shards.stop();
-    }
-
-    pub(super) fn stop(&mut self) {
-        self.is_stopped = true;
-        self.end();
-        self.drain(Draining::cut_short);
-        (0..self.clients.len() as u32).for_each(|me| self.end_wait(me));
-    }
-
-    pub(super) fn hurry(&mut self) {
-        self.stop();
-        self.drain(Draining::hurry);
-    }
-
-    pub(super) fn abort(&mut self) {
-        self.stop();
-        (0..self.clients.len() as u32).for_each(|me| self.give_up(me, End::Aborted));
-    }
-
-    /// Gives up the requests that have no answer at the end of the wait.
-    fn give_up_unanswered(&mut self, now: Instant) {
-        let holds_watches = self.draining.holds_watches(now);
-        for me in 0..self.clients.len() as u32 {
-            let state = self.clients.get(me as usize).map(|client| &client.state);
-            if !(holds_watches && matches!(state, Some(State::Holding(_)))) {
-                self.end_wait(me);
-                self.give_up(me, End::GivenUp);
-            }
         }
     }
 }

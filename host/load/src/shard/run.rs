@@ -28,7 +28,7 @@ use super::{
 use crate::{
     histogram::TimeHistogram,
     measure::recorder::{KeptExchanges, Recorder},
-    net::{ConnectError, KERNEL_STAMPS, connection::Connection, exchange::Clients, pool::Pool},
+    net::{ConnectError, connection::Connection, exchange::Clients, pool::Pool},
     pace::{
         clock::as_ns,
         dispatch::{Dispatch, Limits},
@@ -194,13 +194,7 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         timer.sleep_until(start).await;
     }
     let thread_before = ThreadTime::now();
-    // Without the kernel's timestamps, responses that are read later would seem to have taken longer.
-    let may_pile_up = KERNEL_STAMPS && assignment.config.kernel_timestamps;
-    let pile_up = if may_pile_up {
-        assignment.config.pile_up
-    } else {
-        Duration::ZERO
-    };
+    let pile_up = assignment.config.usable_pile_up();
     park::configure(pile_up, pool.used_by(assignment.clients.len()));
     let ended = drive(
         &assignment,
@@ -325,9 +319,21 @@ async fn drive(
 /// Wakes the phase whenever an arrival is due, or more requests should be fetched.
 async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
     let timer = Timer::new();
+    // The sends that the connections have had their turn to write.
+    let mut written = 0;
     while !phase.borrow().is_over() {
         let next = call(&phase, Phase::release_and_refill);
         if next.is_some_and(|next| next <= Instant::now()) {
+            yield_now().await;
+            continue;
+        }
+        if let Some(next) = next.filter(|next| phase.borrow().may_doze(*next)) {
+            if phase.borrow().sends == written {
+                thread::sleep(next.saturating_duration_since(Instant::now()));
+                call(&phase, Phase::release_after_doze);
+            }
+            written = phase.borrow().sends;
+            // The connections write their requests, and read the answers that have come.
             yield_now().await;
             continue;
         }

@@ -125,6 +125,7 @@ impl Templates {
                 bytes_per_second: template.bytes_per_second,
                 pointers: Rc::clone(&shape.pointers),
                 watch_events: Rc::clone(&shape.watch_events),
+                largest_answer: Cell::new(None),
                 versions: shape.versions.clone(),
             })
         };

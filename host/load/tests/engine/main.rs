@@ -8,6 +8,7 @@
 )]
 
 mod bodies;
+mod low_rates;
 mod server;
 mod sources;
 

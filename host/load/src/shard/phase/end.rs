@@ -1,0 +1,114 @@
+//! The ways to end a phase.
+//!
+//! - `close`: no more requests.
+//! - `end`: drop the arrivals that are due, then `close`.
+//! - `time_is_up`: `end` at the planned time, and close watches.
+//! - `stop`: `end` early, close watches, and retry nothing.
+//! - `hurry`: `stop` at the user's request, with a shorter wait for the last answers.
+//! - `abort`: `stop`, and cancel the requests in flight.
+//! - `fail`: `end` because the source failed, and `stop` all shards.
+
+use std::time::{Duration, Instant};
+
+use super::{Phase, State};
+use crate::{net::exchange::End, request::SourceError, shard::drain::Draining};
+
+/// Longest time to spend, at the end of a phase, on fetching the arrival times that were due by then.
+const LONGEST_COUNT: Duration = Duration::from_secs(1);
+
+impl Phase {
+    pub(super) fn close_if_exhausted(&mut self) {
+        if self.is_over() {
+            return;
+        }
+        let is_out_of_requests = self.feed.is_over();
+        if self.dispatch.is_exhausted() {
+            self.close();
+        } else if is_out_of_requests {
+            self.dispatch.end_of_requests();
+            self.close();
+        }
+        if is_out_of_requests {
+            self.drain(Draining::cut_short);
+        }
+    }
+
+    fn close(&mut self) {
+        self.recorder.counters.unanswered += u64::from(self.busy);
+        self.closed = Some(self.progress());
+        self.drain(Draining::begin);
+        self.end_last_watches();
+        self.signals.pacer.notify_one();
+        self.signals.runner.notify_one();
+    }
+
+    /// Begins or shortens the wait for the last answers.
+    fn drain(&mut self, change: impl FnOnce(&mut Draining, Instant)) {
+        change(&mut self.draining, Instant::now());
+        self.set_alarm(self.clients.len() as u32, self.draining.end());
+    }
+
+    pub(in crate::shard) fn time_is_up(&mut self) {
+        self.is_time_up = true;
+        self.end();
+        for (me, client) in (0..).zip(&self.clients) {
+            if matches!(client.state, State::Holding(_)) {
+                self.alarms.set(me, Some(Instant::now()));
+            }
+        }
+    }
+
+    fn end(&mut self) {
+        if self.is_over() {
+            return;
+        }
+        let now = Instant::now();
+        let now_ns = self.clock.at_ns(now);
+        self.dispatch.drop_due(now_ns);
+        // Arrival times are fetched from the source a few at a time, so fetch the rest of those that were due.
+        while self.dispatch.lacks_times() && now.elapsed() < LONGEST_COUNT {
+            if self.reschedule().is_err() || self.dispatch.lacks_times() {
+                break;
+            }
+            self.dispatch.drop_due(now_ns);
+        }
+        self.dispatch.end(now_ns);
+        self.close();
+    }
+
+    pub(in crate::shard) fn fail(&mut self, error: SourceError) {
+        self.failure.get_or_insert(error);
+        self.end();
+        self.drain(Draining::cut_short);
+        self.all_shards.stop();
+    }
+
+    pub(in crate::shard) fn stop(&mut self) {
+        self.is_stopped = true;
+        self.end();
+        self.drain(Draining::cut_short);
+        (0..self.clients.len() as u32).for_each(|me| self.end_wait(me));
+    }
+
+    pub(in crate::shard) fn hurry(&mut self) {
+        self.stop();
+        self.drain(Draining::hurry);
+    }
+
+    pub(in crate::shard) fn abort(&mut self) {
+        self.stop();
+        (0..self.clients.len() as u32).for_each(|me| self.give_up(me, End::Aborted));
+    }
+
+    /// Gives up the requests that have no answer at the end of the wait.
+    pub(super) fn give_up_unanswered(&mut self, now: Instant) {
+        let holds_watches = self.draining.holds_watches(now);
+        for me in 0..self.clients.len() as u32 {
+            let state = self.clients.get(me as usize).map(|client| &client.state);
+            if !(holds_watches && matches!(state, Some(State::Holding(_)))) {
+                self.end_wait(me);
+                self.give_up(me, End::GivenUp);
+            }
+        }
+    }
+}
