@@ -16,6 +16,8 @@ pub use kperf_runtime::run_as_child;
 pub mod component;
 pub mod files;
 pub mod lock;
+mod nearby;
+pub mod published;
 pub(crate) mod registry;
 
 use self::registry::Reference;
@@ -61,6 +63,12 @@ impl Plugins {
         let runtime = Runtime::new(RuntimeConfig {
             cache_dir: cache_dir(),
             child_program: Some(this_program()),
+            before_long_compilation: Some(|label, bytes| {
+                let size = kperf_text::bytes(bytes as u64);
+                terminal::say(format_args!(
+                    "compiling plugin {label} ({size}); a new plugin takes a while"
+                ));
+            }),
             limits,
         })?;
         Ok(Self {
@@ -186,12 +194,7 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
         if first.trim_matches('.').contains(['.', ':']) {
             bail!("there is no plugin file {place}; for one in a registry, write oci://{place}");
         }
-        let built = built_beside(path).map_or(String::new(), |file| {
-            format!("; cargo has built {}", file.display())
-        });
-        bail!("there is no plugin file {place}{built}");
-    }
-    if let Some(bundled) = kperf_plugins::find(place) {
+    } else if let Some(bundled) = kperf_plugins::find(place) {
         return Ok(Found {
             label: bundled.name.to_owned(),
             bytes: bundled.wasm(),
@@ -201,6 +204,16 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
     }
     if path.is_file() {
         bail!("no bundled plugin is called `{place}`; to use the file, write ./{place}");
+    }
+    if let Some(built) = nearby::built(path) {
+        let built = Path::new(".").join(built).components().collect::<PathBuf>();
+        bail!(
+            "there is no plugin file {place}; did you mean {}?",
+            built.display()
+        );
+    }
+    if is_path {
+        bail!("there is no plugin file {place}");
     }
     let names: Vec<_> = kperf_plugins::all()
         .iter()
@@ -213,15 +226,6 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
         "no plugin `{place}`: there is no such file, and the bundled plugins are {}",
         names.join(", ")
     )
-}
-
-/// The plugin of this name that cargo built in the folder, if there is one.
-fn built_beside(path: &Path) -> Option<PathBuf> {
-    let name = path.with_extension("wasm");
-    let name = name.file_name()?.to_str()?.replace('-', "_");
-    let target = path.parent()?.join("target/wasm32-wasip2");
-    let built = ["release", "debug"].map(|profile| target.join(profile).join(&name));
-    built.into_iter().find(|file| file.is_file())
 }
 
 /// Where there is /proc, this leads to the program even when its file was replaced or removed.

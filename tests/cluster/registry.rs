@@ -162,6 +162,47 @@ fn a_plugin_runs_by_its_reference() {
 }
 
 #[test]
+fn an_entry_of_the_list_says_what_its_plugin_does() {
+    if skip_without(&["go"]) {
+        return;
+    }
+    let kperf = kperf!();
+    let registry = Registry::start(&kperf.path("registry"), "");
+    let name = registry.reference("acme/hot-pods:1.2");
+    let plugin = |words: &[&str]| run(&kperf, "a", &[&["plugin"], words].concat());
+    let exact = plugin(&["push", &component(), &name]).expect(0).stdout;
+    let entry = plugin(&["inspect", "--entry", &name]).expect(0).stdout;
+    kperf.write("list.yaml", &entry);
+
+    let facts = |ran: Ran| -> Vec<String> {
+        let is_fact = |line: &&str| {
+            ["from ", "sha256 ", "asks for "]
+                .iter()
+                .any(|key| line.starts_with(key))
+        };
+        ran.expect(0)
+            .stdout
+            .lines()
+            .filter(is_fact)
+            .map(str::to_owned)
+            .collect()
+    };
+    let found = facts(plugin(&["search", "pods", "--list", "list.yaml"]));
+    assert_eq!(found, facts(plugin(&["inspect", &name])));
+    assert!(
+        found[0].ends_with(exact.trim()) && found[2].contains("get:pods"),
+        "{found:?}"
+    );
+
+    let check = ["search", "--check", "--list", "list.yaml"];
+    plugin(&check).expect(0).says(&["as listed"]);
+    kperf.write("list.yaml", &entry.replace("get:pods", "get:nodes"));
+    plugin(&check)
+        .expect(5)
+        .says(&[r#"`grants` is ["get:nodes"] in the list, and ["get:pods"] in the plugin"#]);
+}
+
+#[test]
 fn a_lock_refuses_a_tag_that_was_moved() {
     if skip_without(&["go"]) {
         return;

@@ -394,3 +394,58 @@ fn an_exporter_outside_of_the_workspace_sends_to_opentelemetry() {
         .sum();
     assert_eq!((&times["count"], counted), (&json!("50"), 50));
 }
+
+#[test]
+fn texts_in_csv_stay_text() {
+    let kperf = kperf!();
+    let requests = json!({"requests": [{"series": " =SUM(A1),\"x\"", "path": "/version"}]});
+    kperf.write("config.json", &requests.to_string());
+    let generator = scripted("generator");
+    let run = "run --sim --config config.json --output csv=r.csv --output json=r.json --plugin";
+    let run: Vec<&str> = run.split(' ').chain(generator.to_str()).collect();
+    kperf.run(&run).expect(0);
+    let table = std::fs::read_to_string(kperf.path("r.csv")).unwrap();
+    let (header, row) = (table.lines().next().unwrap(), table.lines().last().unwrap());
+    let numbers = row.strip_prefix(r#""load","' =SUM(A1),""x""","#);
+    let numbers = numbers.unwrap_or_else(|| panic!("{row}")).split(',');
+    let numbers: Vec<f64> = numbers.map(|cell| cell.parse().unwrap()).collect();
+    let columns: Vec<&str> = header.split(',').skip(2).collect();
+    assert_eq!(columns.len(), numbers.len(), "{table}");
+    let cell = |name| numbers[columns.iter().position(|one| *one == name).unwrap()];
+    let p99_ns = &kperf.json("r.json")["overall"]["response_time"]["percentiles_ns"]["p99"];
+    assert_eq!(cell("succeeded"), 1.0);
+    assert_eq!(
+        (cell("response_p99") * 1e9).round(),
+        p99_ns.as_f64().unwrap()
+    );
+}
+
+#[test]
+fn csv_has_a_table_for_each_kind_of_number() {
+    let kperf = kperf!();
+    let load = "--plugin stale_get --set name=node-1 --rate 20 --total 30";
+    for (table, run, row) in [
+        ("seconds", load, "\"load\",\"GET /api/v1/nodes/"),
+        ("metrics", load, "\"load\",\"achieved_rate\",\"\","),
+        (
+            "times",
+            "--plugin pod_startup_latency",
+            "\"pod_startup\",\"",
+        ),
+    ] {
+        let words = format!("run --sim {run} --output csv=out/ --output-set csv.table={table}");
+        kperf.run(&words.split(' ').collect::<Vec<_>>()).expect(0);
+        let text = std::fs::read_to_string(kperf.path(&format!("out/{table}.csv"))).unwrap();
+        assert!(text.contains(&format!("\r\n{row}")), "{text}");
+        let cells = |line: &str| {
+            line.split('"')
+                .step_by(2)
+                .collect::<String>()
+                .split(',')
+                .count()
+        };
+        let mut widths = text.lines().map(cells);
+        let header = widths.next().unwrap();
+        assert!(widths.all(|width| width == header), "{text}");
+    }
+}

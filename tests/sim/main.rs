@@ -8,6 +8,7 @@
 
 mod answers;
 mod attacks;
+mod authors;
 mod away;
 mod benchmarks;
 mod bounds;

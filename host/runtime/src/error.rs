@@ -2,6 +2,8 @@
 
 use std::{error::Error, fmt};
 
+mod stderr;
+
 /// When a plugin failed: before any call, or in which function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
@@ -135,34 +137,17 @@ impl fmt::Display for PluginError {
         }
         // Messages of libraries may have several lines.
         write!(f, ": {}", kperf_text::line(&d.message))?;
-        if let Some(line) = telling_line(&d.stderr) {
-            write!(f, "; its stderr says: {}", kperf_text::one_line(line, 300))?;
+        if let Some(reason) = stderr::reason(&d.stderr) {
+            write!(
+                f,
+                "; its stderr says: {}",
+                kperf_text::one_line(&reason, 1000)
+            )?;
         }
         if let Some(hint) = &d.hint {
             write!(f, " ({hint})")?;
         }
         Ok(())
-    }
-}
-
-/// The line of standard error that best explains why a plugin failed.
-fn telling_line(stderr: &str) -> Option<&str> {
-    let lines: Vec<&str> = stderr
-        .lines()
-        .filter(|line| !line.trim().is_empty())
-        .collect();
-    let panic = lines.iter().position(|line| line.contains("panicked at"));
-    // If there is a Python exception, it explains more than the interpreter's panic that follows.
-    let has_exception = lines.iter().any(|line| line.starts_with("Traceback"));
-    if let Some(before) = panic.and_then(|at| at.checked_sub(1))
-        && has_exception
-    {
-        return lines.get(before).copied();
-    }
-    // The message of a Rust panic is on the line after its location.
-    match panic.and_then(|at| lines.get(at + 1)) {
-        Some(message) if !message.starts_with("note:") => Some(message),
-        _ => lines.last().copied(),
     }
 }
 

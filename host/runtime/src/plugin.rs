@@ -35,6 +35,8 @@ pub struct RuntimeConfig {
     /// compiles third-party plugins and checks their configurations, within [`Limits`]. `None` = do both in this process,
     /// without limits.
     pub child_program: Option<PathBuf>,
+    /// Called with label and size of a third-party component that takes seconds to compile.
+    pub before_long_compilation: Option<fn(&str, usize)>,
     pub limits: Limits,
 }
 
@@ -43,6 +45,7 @@ pub struct Runtime {
     limits: Arc<Limits>,
     cache: Option<Cache>,
     children: Option<Children>,
+    before_long_compilation: Option<fn(&str, usize)>,
     sync_linker: Linker<Guest>,
     exporter_linker: Linker<Guest>,
     benchmark_linker: Linker<Guest>,
@@ -80,6 +83,7 @@ impl Runtime {
         Ok(Self {
             cache: config.cache_dir.and_then(|dir| Cache::open(dir, &engine)),
             children: config.child_program.map(|program| Children { program }),
+            before_long_compilation: config.before_long_compilation,
             limits: Arc::new(config.limits),
             engine,
             sync_linker,
@@ -154,13 +158,11 @@ impl Runtime {
         {
             return Ok(component);
         }
-        // Compiling an interpreted plugin takes seconds, so tell the user what is happening.
-        if bytes.len() > 1 << 20 {
-            tracing::info!(
-                "compiling plugin {} ({} KiB)",
-                identity.name,
-                bytes.len() >> 10
-            );
+        if let Some(announce) = self.before_long_compilation
+            && children.is_some()
+            && bytes.len() > 1 << 20
+        {
+            announce(&identity.name, bytes.len());
         }
         let mut bounds = self.limits.compile;
         bounds.cpu_seconds += self.limits.compile_seconds_per_mib * (bytes.len() >> 20) as u64;

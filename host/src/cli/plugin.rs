@@ -1,9 +1,10 @@
-//! `kperf-host plugin`: list, inspect, test, start a new one, and share them through registries.
+//! `kperf-host plugin`: list, search, inspect, test, start a new one, and share them through registries.
 
 mod component;
 pub(super) mod inspect;
 mod list;
 mod new;
+mod search;
 mod share;
 mod test;
 
@@ -18,6 +19,7 @@ use crate::{
 pub fn run(command: &PluginCommand) -> Result<Exit, Failed> {
     match command {
         PluginCommand::List(args) => list::run(args),
+        PluginCommand::Search(args) => search::run(args),
         PluginCommand::Inspect(args) => inspect::run(args),
         PluginCommand::Test(args) => test::run(args),
         PluginCommand::New(args) => new::run(args),
@@ -32,6 +34,8 @@ pub fn run(command: &PluginCommand) -> Result<Exit, Failed> {
 pub enum PluginCommand {
     /// The plugins bundled with this binary.
     List(list::ListArgs),
+    /// Find plugins that others have published, and bundled ones.
+    Search(search::SearchArgs),
     /// What a plugin is: identity, world, interfaces, configuration.
     Inspect(inspect::InspectArgs),
     /// Try a plugin out: find what a run would complain about, without a server.

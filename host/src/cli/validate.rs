@@ -4,17 +4,19 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use clap::Args;
+use kperf_cluster::access::gate::Access;
 
 use crate::{
     cli::run::dry_run,
     input::{
-        profile,
+        profile::{self, Profile, Resolved},
         recognise::{FileKind, recognise},
     },
+    load::access,
     output::live::Live,
-    plugins::Plugins,
+    plugins::{Plugins, files::Files},
     process::exit::{Exit, Failed, OrExit as _},
-    run::job::{check_profile, read_profile},
+    run::job::{self, read_profile},
     servers::prometheus::Queries,
     terminal,
 };
@@ -75,9 +77,11 @@ fn runner_group(
     plugins: &mut Plugins,
     live: &Live,
 ) -> Result<String, Failed> {
-    let group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
+    let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
     live.warn(&group.warnings);
-    check_profile(&group.profile, plugins)?;
+    // Runners have none of this machine's files.
+    group.profile.files = Some(Files::none());
+    check(&group.profile, plugins, live)?;
     Ok(format!(
         "a runner group of {}, for `kperf-host rg run --runnergroup`",
         group.count
@@ -104,7 +108,16 @@ fn load_profile(
     live: &Live,
 ) -> Result<String, Failed> {
     let profile = read_profile(file, args.lenient, live)?;
-    let (resolved, _) = check_profile(&profile, plugins)?;
+    let resolved = check(&profile, plugins, live)?;
+    match job::check_measured(&job::thresholds(&profile)?) {
+        Err(error) if args.lenient => live.warn(&[error]),
+        Err(error) => {
+            let place = profile.place("thresholds");
+            let error = anyhow!("{place}: {error}; if --queries will bring it, add --lenient");
+            return Err(error).or_exit(Exit::Usage);
+        }
+        Ok(()) => {}
+    }
     if args.show {
         terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
     }
@@ -113,6 +126,17 @@ fn load_profile(
         "{} spec(s), {entries} request entries",
         profile.specs.len()
     ))
+}
+
+/// Checks a profile as a run does before it connects. A missing grant is a warning, as the command of the run may have it.
+fn check(profile: &Profile, plugins: &mut Plugins, live: &Live) -> Result<Resolved, Failed> {
+    let (resolved, specs) = job::check_profile(profile, plugins)?;
+    live.warn(&resolved.warnings);
+    access::try_out(&specs)?;
+    if let Err(missing) = access::check(&specs, &Access::by_user(profile.grants.clone())) {
+        live.warn(&[missing]);
+    }
+    Ok(resolved)
 }
 
 #[derive(Debug, Args)]
@@ -126,7 +150,7 @@ pub struct ValidateArgs {
     /// Set a variable or a value of a workload, as `run` does. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// Ignore unknown keys of profiles, with a warning.
+    /// Ignore unknown keys of profiles, and limits on numbers that only `run --queries` would bring, with a warning.
     #[arg(long)]
     pub lenient: bool,
     /// Print a profile in its normal form, defaults filled in.

@@ -35,6 +35,14 @@ pub fn specs(
             entries.push(loaded);
         }
         entries.retain(|entry| entry.shares > 0);
+        let with_times = entries.iter().find(|one| one.plugin.inspection().arrivals);
+        if let Some(one) = with_times.filter(|_| entries.len() > 1) {
+            let (place, name) = (&one.place, &one.plugin.info().name);
+            return Err(anyhow!(
+                "{place}: {name} gives its requests times of their own, and cannot be mixed with others; give it a spec of its own"
+            ))
+            .or_exit(Exit::Usage);
+        }
         specs.push(PhaseSpec {
             plan: plan.clone(),
             warm_up: profile.warm_up.filter(|_| specs.is_empty()),

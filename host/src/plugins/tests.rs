@@ -44,14 +44,3 @@ fn a_path_is_a_file() {
     assert!(!found.bundled);
     assert_eq!(found.bytes, b"mine");
 }
-
-#[test]
-fn for_a_missing_file_the_one_that_cargo_built_is_named() {
-    let dir = tempfile::tempdir().unwrap();
-    let built = dir.path().join("target/wasm32-wasip2/release");
-    std::fs::create_dir_all(&built).unwrap();
-    std::fs::write(built.join("hot_pods.wasm"), b"mine").unwrap();
-    let asked = dir.path().join("hot-pods.wasm");
-    let message = find(asked.to_str().unwrap()).unwrap_err().to_string();
-    assert!(message.contains("release/hot_pods.wasm"), "{message}");
-}

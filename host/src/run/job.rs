@@ -2,10 +2,10 @@
 
 use std::{path::Path, time::Duration};
 
-use anyhow::Context as _;
+use anyhow::{Context as _, bail};
 use kperf_cluster::access::gate::Access;
 use kperf_load::plan::EngineConfig;
-use kperf_results::threshold::ThresholdSpec;
+use kperf_results::threshold::{OF_LOADS, ThresholdSpec};
 
 use crate::{
     input::profile::{self, Profile, Resolved},
@@ -93,22 +93,37 @@ pub fn of_profile(
     }
     let specs = specs(profile, &resolved, plugins)?;
     resolved.configure(&mut config);
-    let thresholds = profile
-        .thresholds
-        .iter()
-        .map(|text| {
-            ThresholdSpec::parse(text)
-                .with_context(|| format!("{}: {text}", profile.place("thresholds")))
-        })
-        .collect::<anyhow::Result<Vec<_>>>()
-        .or_exit(Exit::Usage)?;
     let access = Access::by_user(profile.grants.clone());
     let job = Job {
         description: profile.description.clone(),
-        thresholds,
+        thresholds: thresholds(profile)?,
         ..Job::new(target, access, config, seed)
     };
     Ok((job, specs))
+}
+
+/// The limits that a profile sets.
+pub fn thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, Failed> {
+    let parsed = profile.thresholds.iter().map(|text| {
+        ThresholdSpec::parse(text)
+            .with_context(|| format!("{}: {text}", profile.place("thresholds")))
+            .or_exit(Exit::Usage)
+    });
+    parsed.collect()
+}
+
+/// Refuses limits on numbers that no load measures. Only queries to a Prometheus could bring them.
+pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
+    for limit in limits {
+        if let Some(metric) = limit.unknown_to_loads() {
+            bail!(
+                "the threshold `{}` can never be kept: a load measures no `{metric}`, but response, service and errors, and the numbers {}",
+                limit.expression(),
+                OF_LOADS.join(", ")
+            );
+        }
+    }
+    Ok(())
 }
 
 /// Fills in defaults and opens every plugin once.
@@ -118,6 +133,7 @@ pub fn check_profile(
 ) -> Result<(Resolved, Vec<PhaseSpec>), Failed> {
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
     let specs = specs(profile, &resolved, plugins)?;
+    thresholds(profile)?;
     let (shards, _) = shards(None, resolved.conns, &specs, false);
     check_instances(&specs, shards)?;
     Ok((resolved, specs))

@@ -283,11 +283,17 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
     let starved = count(result, counter::FEED_STARVED);
     let share = ratio(starved, count(result, counter::SENT).max(starved));
     if let Some(severity) = graded(share, limit::STARVED_SUSPECT, limit::STARVED_INVALID) {
+        // A generator with times of its own may have one shard only.
+        let or_shards = if result.is_replay {
+            ""
+        } else {
+            "more shards or "
+        };
         findings.push(Finding {
             severity,
             code: "feed-starved",
             message: format!(
-                "{starved} times a request was due and the generator had none ready ({:.1} % of requests): the generator is too slow or waits for outcomes; use more shards or a faster generator",
+                "{starved} times a request was due and the generator had none ready ({:.1} % of requests): the generator is too slow or waits for outcomes; use {or_shards}a faster generator",
                 share * 100.0
             ),
         });

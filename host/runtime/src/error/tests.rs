@@ -26,15 +26,6 @@ fn one_sentence_says_who_when_what_and_next() {
 }
 
 #[test]
-fn an_exception_says_more_than_the_panic_behind_it() {
-    let stderr = "Traceback (most recent call last):\n  File \"/0/plugin.py\", line 7, in next\n\
-                  ValueError: no pods\n\nthread '<unnamed>' panicked at runtime/src/lib.rs:1:1:\n\
-                  Python function threw an unexpected exception\nnote: run with\n";
-    assert_eq!(telling_line(stderr), Some("ValueError: no pods"));
-    assert_eq!(telling_line(" \n"), None);
-}
-
-#[test]
 fn causes_form_a_chain() {
     let error = error();
     let outer = error.source().unwrap();

@@ -15,6 +15,8 @@ use crate::load::phases::shares_times;
 
 const REQUESTS: u32 = 10_000;
 const BATCH: u32 = 256;
+/// Arrival times that are compared.
+const TIMES: usize = 4096;
 /// For slow generators.
 const LONGEST: Duration = Duration::from_secs(10);
 /// A generator that waits for answers gives empty batches for a while.
@@ -85,22 +87,40 @@ pub(super) fn check(
     });
     if one.owns_arrivals() && shares_times(plugin) {
         checks.add("shared times", || {
-            let part = |shard| {
-                let mut source = open_as(shard, 2).map_err(text)?;
-                let requests = source.next(BATCH).map_err(text)?;
-                Ok::<_, String>((requests, source.schedule(BATCH).map_err(text)?))
-            };
-            let (first, second) = (part(0)?, part(1)?);
-            if first.1.is_empty() || first != second {
-                return Ok("each of two threads sends its part".to_owned());
-            }
-            Err(
-                "two threads send the same requests at the same times: let each give its own part, or leave \
-                 `x-shares-schedule` out of the schema"
-                    .to_owned(),
-            )
+            let times = |shard, shards| first_times(&mut open_as(shard, shards).map_err(text)?);
+            compare_times(&times(0, 1)?, &[times(0, 2)?, times(1, 2)?].concat())
         });
     }
+}
+
+/// The first arrival times of an instance; fewer than [`TIMES`] if it has no more.
+fn first_times(source: &mut Generator) -> Result<Vec<u64>, String> {
+    let mut times = Vec::new();
+    while times.len() < TIMES {
+        let more = source.schedule(BATCH).map_err(text)?;
+        if more.is_empty() {
+            break;
+        }
+        let batch = source.next(more.len() as u32).map_err(text)?;
+        if source.wants_outcomes() {
+            source.observe(answers(&batch)).map_err(text)?;
+        }
+        times.extend(more);
+    }
+    Ok(times)
+}
+
+/// Counts requests, as the times of two threads may differ from those of one by chance.
+fn compare_times(of_one: &[u64], of_two: &[u64]) -> Result<String, String> {
+    let end_ns = of_one.get(TIMES - 1).copied().unwrap_or(u64::MAX);
+    let [one, two] = [of_one, of_two].map(|times| times.iter().filter(|at| **at < end_ns).count());
+    let seen = format!("two threads send {two} requests in the time in which one sends {one}");
+    if 2 * two <= 3 * one {
+        return Ok(seen);
+    }
+    Err(format!(
+        "{seen}: let each shard give its own part of the times, or leave `x-shares-schedule` out of the schema"
+    ))
 }
 
 fn text(error: PluginError) -> String {
@@ -110,7 +130,7 @@ fn text(error: PluginError) -> String {
 fn in_words(drawn: &Drawn) -> Result<String, String> {
     if drawn.waits_for_nothing {
         return Err(format!(
-            "after {} requests it gives empty batches, and does not say that it is done: call `finish` on the last",
+            "after {} requests it gives empty batches, and does not say that it is done: set `done` in the last one (`finish` in Rust)",
             drawn.requests
         ));
     }

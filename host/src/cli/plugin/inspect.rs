@@ -2,45 +2,73 @@
 
 use std::sync::Arc;
 
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use kperf_cluster::access::{
     gate::Access,
-    grant::{Grant, GrantError},
+    grant::{self, Grant, GrantError},
 };
-use kperf_runtime::{Plugin, World};
+use kperf_runtime::Plugin;
 use serde_json::{Value, json};
 
 use super::{Format, print_json};
 use crate::{
     load::{access, source::Entry},
-    plugins::{self, Plugins, files::Files, interfaces},
+    plugins::{self, Found, Plugins, files::Files, interfaces, published::Published},
     process::exit::{Exit, Failed, OrExit as _},
     terminal,
 };
 
 pub(super) fn run(args: &InspectArgs) -> Result<Exit, Failed> {
-    let found = plugins::find(&args.plugin).or_exit(Exit::Plugin)?;
-    let bundled = found.bundled;
-    let size_bytes = found.bytes.len();
-    let from = match found.reference {
-        _ if bundled => "this binary".to_owned(),
-        Some(reference) => reference,
-        None => "a file".to_owned(),
-    };
-    drop(found.bytes);
-    let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = loaded.load(&args.plugin).or_exit(Exit::Plugin)?;
-    plugin.check_schema().or_exit(Exit::Plugin)?;
-    let wanted = Wanted::of(&plugin, bundled);
+    if args.entry {
+        let list = serde_yaml::to_string(&[entry(&args.plugin)?]).or_exit(Exit::Failure)?;
+        terminal::write_data(list)?;
+        return Ok(Exit::Success);
+    }
+    let (plugin, found) = load(&args.plugin)?;
+    let wanted = Wanted::of(&plugin, found.bundled);
     match args.output {
-        Format::Json => print_json(&describe(&plugin, bundled, size_bytes, &wanted))?,
+        Format::Json => print_json(&describe(&plugin, &found, &wanted))?,
         Format::Text => {
-            let mut text = describe_text(&plugin, &from, size_bytes, &wanted);
-            text.push_str(&configuration(&plugin));
+            let text = describe_text(&plugin, &found, &wanted) + &configuration(&plugin);
             terminal::print(&text, false)?;
         }
     }
     Ok(Exit::Success)
+}
+
+fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
+    let found = plugins::find(name).or_exit(Exit::Plugin)?;
+    // By digest, as a tag may move between two requests.
+    let name = found.reference.as_deref().unwrap_or(name);
+    let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
+    let plugin = loaded.load(name).or_exit(Exit::Plugin)?;
+    plugin.check_schema().or_exit(Exit::Plugin)?;
+    Ok((plugin, found))
+}
+
+/// The entry of a plugin in a list of published ones.
+pub(super) fn entry(reference: &str) -> Result<Published, Failed> {
+    let (plugin, found) = load(reference)?;
+    let reference = (found.reference)
+        .with_context(|| {
+            format!("{reference} is in no registry; `kperf-host plugin push` puts it into one")
+        })
+        .or_exit(Exit::Usage)?;
+    let wanted = Wanted::of(&plugin, false);
+    if let Some(error) = wanted.malformed.first() {
+        return Err(anyhow!("{reference}: {error}")).or_exit(Exit::Plugin);
+    }
+    let info = plugin.info();
+    Ok(Published {
+        name: info.name.clone(),
+        version: info.version.clone(),
+        world: plugin.world().to_string(),
+        summary: info.summary.clone(),
+        reference,
+        sha256: plugin.sha256().to_owned(),
+        grants: wanted.joined(),
+    })
 }
 
 #[derive(Debug, Args)]
@@ -50,6 +78,9 @@ pub struct InspectArgs {
     /// How to print.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
+    /// Print the entry of a plugin in a registry for the list that `plugin search` reads.
+    #[arg(long, conflicts_with = "output")]
+    pub entry: bool,
 }
 
 /// Grants that a plugin will need.
@@ -80,6 +111,11 @@ impl Wanted {
             malformed,
         }
     }
+
+    /// As few grants as say the same. Namespaces that a generator draws by chance become one grant for all of them.
+    fn joined(&self) -> Option<Vec<Grant>> {
+        Some(grant::joined(self.grants.as_ref()?, 5))
+    }
 }
 
 /// The grants for the requests that a generator makes by itself.
@@ -100,7 +136,7 @@ fn tried_out(plugin: &Arc<Plugin>, is_bundled: bool) -> Option<Vec<Grant>> {
     Some(noted.grants.into_iter().collect())
 }
 
-fn describe(plugin: &Plugin, bundled: bool, size_bytes: usize, wanted: &Wanted) -> Value {
+fn describe(plugin: &Plugin, found: &Found, wanted: &Wanted) -> Value {
     let malformed = wanted.malformed.iter().map(ToString::to_string);
     let info = plugin.info();
     json!({
@@ -108,9 +144,10 @@ fn describe(plugin: &Plugin, bundled: bool, size_bytes: usize, wanted: &Wanted) 
         "version": info.version,
         "summary": info.summary,
         "world": plugin.world().to_string(),
-        "bundled": bundled,
+        "bundled": found.bundled,
+        "reference": found.reference,
         "sha256": plugin.sha256(),
-        "size_bytes": size_bytes,
+        "size_bytes": found.bytes.len(),
         "exports": interfaces(plugin, true),
         "imports": interfaces(plugin, false),
         "wasi_imports": plugin.inspection().wasi_imports,
@@ -120,23 +157,32 @@ fn describe(plugin: &Plugin, bundled: bool, size_bytes: usize, wanted: &Wanted) 
     })
 }
 
-fn describe_text(plugin: &Plugin, from: &str, size_bytes: usize, wanted: &Wanted) -> String {
-    let info = plugin.info();
-    let asks_for = match (&wanted.grants, plugin.world()) {
-        (_, World::Exporter) => "nothing; it writes where --output says".to_owned(),
-        (_, World::Tool) => "programs to run, which --allow must name".to_owned(),
-        (Some(grants), World::Benchmark) if grants.is_empty() && wanted.malformed.is_empty() => {
-            "nothing beyond namespaces of its own".to_owned()
+/// What a plugin of a world needs from the user, a line for each grant.
+pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
+    let line = match (world, grants) {
+        ("exporter", _) => "nothing; it writes where --output says",
+        ("tool", _) => "programs to run, which --allow must name",
+        ("benchmark", Some([])) => "nothing beyond namespaces of its own",
+        (_, Some([])) => "nothing",
+        (_, None) => "what its configuration says; `run` names the grants it needs",
+        (_, Some(grants)) => {
+            let line = |grant: &Grant| format!("{grant}  ({})", grant.in_words());
+            return grants.iter().map(line).collect();
         }
-        (Some(grants), _) => {
-            let lines = grants
-                .iter()
-                .map(|grant| format!("{grant}  ({})", grant.in_words()));
-            let malformed = wanted.malformed.iter().map(ToString::to_string);
-            join(&lines.chain(malformed).collect::<Vec<_>>())
-        }
-        (None, _) => "what its configuration says; `run` names the grants it needs".to_owned(),
     };
+    vec![line.to_owned()]
+}
+
+fn describe_text(plugin: &Plugin, found: &Found, wanted: &Wanted) -> String {
+    let info = plugin.info();
+    let from = match &found.reference {
+        _ if found.bundled => "this binary",
+        Some(reference) => reference,
+        None => "a file",
+    };
+    let mut asked = asks_for(plugin.world().as_str(), wanted.joined().as_deref());
+    asked.extend(wanted.malformed.iter().map(ToString::to_string));
+    let asks_for = join(&asked);
     format!(
         "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nasks for   {asks_for}\n",
         info.name,
@@ -144,7 +190,7 @@ fn describe_text(plugin: &Plugin, from: &str, size_bytes: usize, wanted: &Wanted
         info.summary,
         plugin.world(),
         plugin.sha256(),
-        kperf_text::bytes(size_bytes as u64),
+        kperf_text::bytes(found.bytes.len() as u64),
         join(&interfaces(plugin, true)),
         join(&interfaces(plugin, false)),
     )

@@ -2,7 +2,6 @@
 
 use anyhow::{anyhow, bail};
 use kperf_cluster::access::gate::Access;
-use kperf_results::threshold::OF_LOADS;
 
 use super::RunArgs;
 use crate::{
@@ -21,7 +20,7 @@ use crate::{
     },
 };
 
-/// A replay has as many requests as its log, at their own times.
+/// A replay is the load of a generator with times of its own. It goes on until the generator has no more requests.
 pub(super) fn run(
     args: RunArgs,
     mut profile: Profile,
@@ -41,21 +40,19 @@ pub(super) fn run(
     if args.benchmark.files.is_some() {
         read_credentials(&args);
     }
-    if args.benchmark.dry_run {
-        return try_out(&args, &profile, &mut plugins, &live);
-    }
-    let outputs = output::prepare(&args.output, &mut plugins)?;
     profile.flags = args.load.spec();
     if is_replay {
         if args.load.rate.is_some() {
-            return Err(anyhow!(
-                "--rate: a log is sent at the times of its requests; --speed 0.1 sends them ten times as slowly"
-            )).or_exit(Exit::Usage);
+            return Err(no_rate(&args, &mut plugins)).or_exit(Exit::Usage);
         }
         // A watch keeps its client for minutes, and servers take about a hundred streams of a connection.
         profile.flags.client.get_or_insert(1000);
         profile.flags.conns.get_or_insert(10);
     }
+    if args.benchmark.dry_run {
+        return try_out(&args, &profile, &mut plugins, &live);
+    }
+    let outputs = output::prepare(&args.output, &mut plugins)?;
     let (mut job, mut specs) = job::of_profile(
         &profile,
         args.engine.settings(args.load.user_agent.as_deref())?,
@@ -81,6 +78,20 @@ pub(super) fn run(
     job.load.raw = args.output.raw_data;
     job.timeout = args.benchmark.timeout;
     run::run_load(job, &specs, live)
+}
+
+/// Why a generator with times of its own takes no `--rate`, and what changes its pace.
+fn no_rate(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
+    let name = args.plugin.as_deref().unwrap_or_default();
+    let plugin = plugins.load(name);
+    let has_speed =
+        plugin.is_ok_and(|one| one.info().config_schema["properties"]["speed"].is_object());
+    let instead = if has_speed {
+        "--speed 0.1 sends them ten times as slowly".to_owned()
+    } else {
+        format!("`kperf-host plugin inspect {name}` shows what can be set")
+    };
+    anyhow!("--rate: the plugin {name} gives its requests times of their own; {instead}")
 }
 
 /// Opens the generators, and checks their grants, without a server.
@@ -119,14 +130,5 @@ fn check_limits(job: &Job) -> anyhow::Result<()> {
         }
         return Ok(());
     }
-    let mut limits = job.thresholds.iter();
-    let unknown = limits.find_map(|limit| Some((limit, limit.unknown_to_loads()?)));
-    let Some((limit, metric)) = unknown else {
-        return Ok(());
-    };
-    bail!(
-        "the threshold `{}` can never be kept: a load measures no `{metric}`, but response, service and errors, and the numbers {}",
-        limit.expression(),
-        OF_LOADS.join(", ")
-    )
+    job::check_measured(&job.thresholds)
 }

@@ -1,0 +1,50 @@
+//! Finds the reason of a failure in a plugin's standard error, as the runtimes of Rust, JavaScript, Python and Go write it.
+
+/// The part of standard error that best explains why a plugin failed.
+pub(super) fn reason(stderr: &str) -> Option<String> {
+    let lines = stderr.lines().filter(|line| !line.trim().is_empty());
+    let lines: Vec<&str> = lines.filter(|line| !line.starts_with("note:")).collect();
+    let Some(at) = lines.iter().position(|line| line.contains("panicked at")) else {
+        let of_go = lines.iter().find(|line| line.starts_with("panic: "));
+        return of_go.or(lines.last()).map(|line| (*line).to_owned());
+    };
+    // The interpreters of Python and JavaScript are wrapped in Rust, which panics after an exception.
+    let (before, panic) = lines.split_at(at);
+    let (place, message) = panic.split_first()?;
+    let message = message.join(" ");
+    let explained = of_python(before).or_else(|| of_javascript(place, &message));
+    explained.or_else(|| {
+        Some(if message.is_empty() {
+            (*place).to_owned()
+        } else {
+            message
+        })
+    })
+}
+
+/// The exception, and the innermost place of its traceback.
+fn of_python(lines: &[&str]) -> Option<String> {
+    let at = lines.iter().rposition(|line| line.starts_with("  File "))?;
+    let (place, rest) = lines.get(at..)?.split_first()?;
+    let exception = rest.iter().skip_while(|line| line.starts_with(' '));
+    let exception: Vec<&str> = exception.copied().collect();
+    Some(format!("{} ({})", exception.join(" "), place.trim()))
+}
+
+/// componentize-qjs prints an exception with Rust's `Debug`, and of a value of the wrong type only the type that it expected.
+fn of_javascript(place: &str, message: &str) -> Option<String> {
+    if place.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
+        return Some(format!(
+            "{message}: a value that JavaScript returned or threw is missing or has another type; a u64 is a BigInt, and a failure \
+             has `code`, `message` and `hints`"
+        ));
+    }
+    let (_, exception) = message.split_once("Exception { message: Some(")?;
+    let (text, stack) = exception.rsplit_once("), stack: Some(")?;
+    let stack = stack.trim_end_matches([' ', ')', '}']);
+    let unquoted = |text: &str| serde_json::from_str(text).unwrap_or_else(|_| text.to_owned());
+    Some(format!("{} {}", unquoted(text), unquoted(stack).trim()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,67 @@
+//! Lists of plugins that their authors have published: the project's own, and others of the same format.
+
+use std::path::Path;
+
+use anyhow::{Context as _, ensure};
+use kperf_cluster::access::grant::Grant;
+use kperf_text::file::{self, Kind};
+use serde::{Deserialize, Serialize};
+
+use super::registry::Reference;
+
+const OF_PROJECT: &str = include_str!("published.yaml");
+
+/// An entry of a list. `plugin inspect --entry` writes it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Published {
+    pub name: String,
+    pub version: String,
+    pub world: String,
+    pub summary: String,
+    /// By the digest of its manifest, so that a moved tag changes nothing.
+    pub reference: String,
+    /// Of the component.
+    pub sha256: String,
+    /// None if they depend on a configuration that the plugin has no default for.
+    pub grants: Option<Vec<Grant>>,
+}
+
+/// The entries of the list in a file, or of the project's list as it was when this program was built.
+pub fn read(list: Option<&Path>) -> anyhow::Result<Vec<Published>> {
+    let Some(path) = list else {
+        return parse(OF_PROJECT).context("the list of published plugins");
+    };
+    let text = file::read(path, Kind::CONFIGURATION)?;
+    parse(&text).with_context(|| path.display().to_string())
+}
+
+fn parse(text: &str) -> anyhow::Result<Vec<Published>> {
+    let entries: Option<Vec<Published>> = yaml::from_str(text)?;
+    let entries = entries.unwrap_or_default();
+    for entry in &entries {
+        let reference: Reference = entry.reference.parse().context(entry.name.clone())?;
+        ensure!(
+            reference.digest.is_some(),
+            "{}: the reference has no digest; `kperf-host plugin inspect --entry {reference}` writes an entry with one",
+            entry.name
+        );
+    }
+    Ok(entries)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_projects_list_is_sorted_and_has_each_name_once() {
+        let entries = read(None).unwrap();
+        let names = entries.iter().map(|entry| entry.name.replace('-', "_"));
+        assert!(names.is_sorted_by(|one, next| one < next));
+        for entry in entries {
+            let name = entry.name;
+            assert!(kperf_plugins::find(&name).is_none(), "{name} is bundled");
+        }
+    }
+}
