@@ -97,17 +97,17 @@ fn command(command: runtime::ToolCommand) -> net::Command {
 /// `server` is the place of the run. Results that are read from a file have no plugin.
 pub fn facts(
     run_id: String,
+    start: SystemTime,
     plugin: Option<&runtime::Plugin>,
     server: &str,
-    labels: Vec<(String, String)>,
 ) -> RunFacts {
     RunFacts {
         run_id,
         description: String::new(),
-        labels,
+        labels: Vec::new(),
         server: server.to_owned(),
         environment: crate::run::environment(server),
         plugins: crate::run::plugin_uses(plugin.into_iter()),
-        start: SystemTime::now(),
+        start,
     }
 }

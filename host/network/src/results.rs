@@ -61,7 +61,7 @@ pub struct TaskResult {
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub signal: String,
     /// Addition: true if a part of the output was discarded.
-    #[serde(default, skip_serializing_if = "is_false")]
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clipped: bool,
     /// Addition: when the task was assigned, milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -139,14 +139,6 @@ pub struct Vm {
     pub hostname: String,
     /// Zone of the node; empty if unknown.
     pub availability_zone: String,
-}
-
-#[allow(
-    clippy::trivially_copy_pass_by_ref,
-    reason = "serde passes a reference"
-)]
-fn is_false(value: &bool) -> bool {
-    !value
 }
 
 fn null_is_default<'de, D, T>(deserializer: D) -> Result<T, D::Error>

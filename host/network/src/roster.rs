@@ -118,7 +118,7 @@ impl Roster {
     }
 
     fn admit(&self, info: &WorkerInfo) -> Result<(), Status> {
-        match self.members.iter().find(|m| m.info.name == info.name) {
+        match self.member(&info.name) {
             Some(member) if member.busy => Err(Status::already_exists(format!(
                 "{} is busy with a task",
                 info.name
@@ -161,21 +161,17 @@ impl Roster {
         }
     }
 
+    fn member(&self, name: &str) -> Option<&Member> {
+        self.members.iter().find(|member| member.info.name == name)
+    }
+
     pub(crate) fn info(&self, name: &str) -> Option<&WorkerInfo> {
-        self.members
-            .iter()
-            .map(|member| &member.info)
-            .find(|info| info.name == name)
+        Some(&self.member(name)?.info)
     }
 
     /// Number of the worker's connection; none if it is not connected.
     pub(crate) fn connection(&self, name: &str) -> Option<u64> {
-        self.members
-            .iter()
-            .find(|member| member.info.name == name)?
-            .connection
-            .as_ref()
-            .map(|(id, _)| *id)
+        self.member(name)?.connection.as_ref().map(|(id, _)| *id)
     }
 
     /// Marks both workers of a pair as busy. If one of them already is, returns false and changes nothing.
@@ -212,12 +208,7 @@ impl Roster {
 
     /// Sends an order to a worker. If the worker is not connected, the order is discarded.
     pub(crate) fn order(&self, name: &str, order: order::Order) {
-        let orders = self
-            .members
-            .iter()
-            .find(|member| member.info.name == name)
-            .and_then(|member| member.connection.as_ref());
-        if let Some((_, orders)) = orders {
+        if let Some((_, orders)) = self.member(name).and_then(|m| m.connection.as_ref()) {
             let _ = orders.try_send(Ok(Order { order: Some(order) }));
         }
     }

@@ -60,45 +60,26 @@ impl Token {
 fn tokens(text: &str) -> Vec<Token> {
     let mut out = Vec::new();
     let mut chars = text.chars().peekable();
-    while let Some(&c) = chars.peek() {
-        match c {
-            ' ' | '\t' | '\r' | '\n' => {
-                chars.next();
-            }
-            '(' | ')' | ',' | '>' | '<' => {
-                chars.next();
-                out.push(match c {
-                    '(' => Token::Open,
-                    ')' => Token::Close,
-                    ',' => Token::Comma,
-                    '>' => Token::Greater,
-                    _ => Token::Less,
-                });
-            }
-            '=' => {
-                chars.next();
-                out.push(if chars.next_if_eq(&'=').is_some() {
-                    Token::DoubleEquals
-                } else {
-                    Token::Equals
-                });
-            }
-            '!' => {
-                chars.next();
-                out.push(if chars.next_if_eq(&'=').is_some() {
-                    Token::NotEquals
-                } else {
-                    Token::Not
-                });
-            }
-            _ => {
-                let mut word = String::new();
+    while let Some(c) = chars.next() {
+        out.push(match c {
+            ' ' | '\t' | '\r' | '\n' => continue,
+            '(' => Token::Open,
+            ')' => Token::Close,
+            ',' => Token::Comma,
+            '>' => Token::Greater,
+            '<' => Token::Less,
+            '=' if chars.next_if_eq(&'=').is_some() => Token::DoubleEquals,
+            '=' => Token::Equals,
+            '!' if chars.next_if_eq(&'=').is_some() => Token::NotEquals,
+            '!' => Token::Not,
+            first => {
+                let mut word = String::from(first);
                 while let Some(c) = chars.next_if(|c| !" \t\r\n(),=!<>".contains(*c)) {
                     word.push(c);
                 }
-                out.push(Token::Word(word));
+                Token::Word(word)
             }
-        }
+        });
     }
     out
 }

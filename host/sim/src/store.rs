@@ -147,12 +147,9 @@ impl Store {
         name: &str,
         mut change: impl FnMut(&Object) -> Change,
     ) -> Option<Outcome> {
-        let result: Result<_, Infallible> =
+        let Ok::<_, Infallible>(outcome) =
             self.update(resource, namespace, name, |object| Ok(change(object)));
-        match result {
-            Ok(outcome) => outcome,
-            Err(never) => match never {},
-        }
+        outcome
     }
 
     fn writer<'a>(&'a self, resource: &'a Resource) -> collection::Writer<'a> {

@@ -28,7 +28,7 @@ use crate::{
     },
     output::{export::ExportTarget, live::Live, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
     run::job::Job,
 };
 
@@ -37,12 +37,11 @@ pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
     if plugin.world() != World::Benchmark {
-        return Err(anyhow!(
+        bail_usage!(
             "`{name}` is {}, not a benchmark; scenarios are {}",
             plugin.world().in_words(),
             SCENARIOS.join(", ")
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     let info = plugin.info();
     let words = std::iter::once("bench".into()).chain(args.flags.iter().cloned());
@@ -192,10 +191,10 @@ fn kperf_result(
     if destination.is_stdout()
         && let Some(output) = outputs.iter().find(|output| output.destination.is_stdout())
     {
-        return Err(anyhow!(
-                "{}: kperf's result goes to stdout; give the output a destination (NAME=FILE), or the result one (--result FILE)",
-                kperf_text::flag("--output", &output.name)
-            )).or_exit(Exit::Usage);
+        bail_usage!(
+            "{}: kperf's result goes to stdout; give the output a destination (NAME=FILE), or the result one (--result FILE)",
+            kperf_text::flag("--output", &output.name)
+        );
     }
     destination
         .check()

@@ -39,7 +39,6 @@ pub fn open(args: &TargetArgs) -> Result<(Connected, Stop), Failed> {
     for warning in &connected.resolved.warnings {
         tracing::warn!("{warning}");
     }
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     Ok((connected, stop))
 }

@@ -106,7 +106,7 @@ fn finish(
     }
     let is_printed = terminal::summary(&text, exports.are_on_stdout());
     let (report, runs) = report(run_id, now);
-    let is_delivered = exports.finish_comparison(report, runs).say();
+    let is_delivered = exports.finish_comparison(report, runs).say_failures();
     Ok(Exit::of_measurement(
         outcome.into(),
         is_printed && is_delivered,

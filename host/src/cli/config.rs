@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use crate::{
     cli::{output, run::read_by},
     input::{profile, recognise::is_read_as_by_kubernetes},
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
 /// Keys of a benchmark's configuration file that are for the host.
@@ -162,10 +162,7 @@ pub(super) fn set_keys(mut config: Value, sets: &[String]) -> Result<Value, Fail
         config = Value::Object(Map::new());
     }
     let Value::Object(object) = &mut config else {
-        return Err(anyhow!(
-            "--set needs a configuration with keys, and there is one without"
-        ))
-        .or_exit(Exit::Usage);
+        bail_usage!("--set needs a configuration with keys, and there is one without");
     };
     for set in sets {
         output::assign(object, set)

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
 use clap::Args;
 use kperf_runtime::World;
 use kperf_text::flag;
@@ -11,7 +11,7 @@ use serde_json::{Map, Value};
 use crate::{
     output::{export::ExportTarget, sink::Destination},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
 /// Where results go besides the terminal.
@@ -105,12 +105,11 @@ fn exporter(
         .with_context(|| output.clone())
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Exporter {
-        return Err(anyhow!(
+        bail_usage!(
             "{output}: `{}` is a {}; an output needs an exporter (generators and benchmarks go to --plugin)",
             plugin.info().name,
             plugin.world()
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     let mut config = None;
     // A plugin that is given by its file may be called by its own name, too.

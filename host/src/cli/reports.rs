@@ -5,9 +5,9 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 
-use crate::process::exit::{Exit, Failed, OrExit as _};
+use crate::process::exit::{Exit, Failed, OrExit as _, bail_usage};
 
 /// In the order of the arguments; files of a folder are sorted by name.
 pub fn documents(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failed> {
@@ -21,8 +21,7 @@ pub fn documents(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failed> {
             .with_context(|| format!("cannot read folder {}", path.display()))
             .or_exit(Exit::Usage)?;
         if inside.is_empty() {
-            return Err(anyhow!("no .json or .json.gz in folder {}", path.display()))
-                .or_exit(Exit::Usage);
+            bail_usage!("no .json or .json.gz in folder {}", path.display());
         }
         inside.sort();
         documents.append(&mut inside);

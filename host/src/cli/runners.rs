@@ -2,14 +2,13 @@
 
 use std::sync::Arc;
 
-use anyhow::anyhow;
 use clap::{Args, builder::NonEmptyStringValueParser};
 use kperf_pods::group::{FlowControl, NAMESPACE};
 
 use super::{TargetArgs, affinity};
 use crate::{
     load::target::TargetChoice,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
     runner_group::Placement,
 };
 
@@ -37,7 +36,7 @@ impl RunnersArgs {
     /// None = the load comes from this process.
     pub fn placement(&self, target: &TargetArgs) -> Result<Option<Placement>, Failed> {
         if let Some(problem) = self.contradiction(target) {
-            return Err(anyhow!(problem)).or_exit(Exit::Usage);
+            bail_usage!(problem);
         }
         if self.local {
             let target = Arc::new(target.for_local_runners()?);

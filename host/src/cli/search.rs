@@ -5,7 +5,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, anyhow, ensure};
+use anyhow::{Context as _, ensure};
 use clap::Args;
 use kperf_text::file::{self, Kind};
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ use crate::{
     input::profile::{self, Profile},
     output::live::Live,
     plugins::{Plugins, files::Files},
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
     run::job::{self, Job},
 };
 
@@ -35,10 +35,7 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
     let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
     let runners = args.runners_at.placement(&args.target)?;
     if args.runners > 1 && runners.is_none() {
-        return Err(anyhow!(
-            "--runners: say where they run, with --local or --runner-image"
-        ))
-        .or_exit(Exit::Usage);
+        bail_usage!("--runners: say where they run, with --local or --runner-image");
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
@@ -194,10 +191,7 @@ impl SearchArgs {
         thresholds("--threshold", &self.thresholds)?;
         let (what, mut limits) = if self.file.is_none() && self.plugin.is_none() {
             if let Some(flag) = self.load.given() {
-                return Err(anyhow!(
-                    "{flag} is for a load: name its profile, or a generator with --plugin"
-                ))
-                .or_exit(Exit::Usage);
+                bail_usage!("{flag} is for a load: name its profile, or a generator with --plugin");
             }
             (None, Vec::new())
         } else {
@@ -213,10 +207,9 @@ impl SearchArgs {
         match what {
             Some(What::Requests(profile)) => config["profile"] = profile,
             Some(What::Pods(_)) if self.grow.is_some() => {
-                return Err(anyhow!(
+                bail_usage!(
                     "a pod is nothing to send: with --grow, the file is the load that is sent meanwhile"
-                ))
-                .or_exit(Exit::Usage);
+                );
             }
             Some(What::Pods(pod)) => config["pod"] = pod,
             None => {}
@@ -231,10 +224,7 @@ impl SearchArgs {
     fn grown(&self, grow: &Path) -> Result<Value, Failed> {
         let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
         if !is_object && self.condition.is_some() {
-            return Err(anyhow!(
-                "--condition: is for copies of an object, and --grow names no manifest"
-            ))
-            .or_exit(Exit::Usage);
+            bail_usage!("--condition: is for copies of an object, and --grow names no manifest");
         }
         if grow == Path::new("nodes") {
             return Ok(json!({"nodes": {}}));
@@ -247,11 +237,10 @@ impl SearchArgs {
             .or_exit(Exit::Usage)?;
         let manifest = profile::yaml_value(&text).or_exit(Exit::Usage)?;
         if !manifest["kind"].is_string() || !manifest["apiVersion"].is_string() {
-            return Err(anyhow!(
+            bail_usage!(
                 "{}: is not the manifest of one object, with `apiVersion` and `kind`",
                 grow.display()
-            ))
-            .or_exit(Exit::Usage);
+            );
         }
         Ok(json!({"objects": {"manifest": manifest, "condition": self.condition}}))
     }
@@ -275,9 +264,9 @@ impl SearchArgs {
                 && pod["kind"] == "Pod"
             {
                 if let Some(flag) = self.load.given() {
-                    return Err(anyhow!(
-                            "{flag} is for loads of requests; this file is a pod, of which so many a second are created"
-                        )).or_exit(Exit::Usage);
+                    bail_usage!(
+                        "{flag} is for loads of requests; this file is a pod, of which so many a second are created"
+                    );
                 }
                 return Ok((What::Pods(pod), Vec::new()));
             }

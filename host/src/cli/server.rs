@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::anyhow;
 use clap::{Args, ValueEnum};
 
 use crate::{
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Failed, bail_usage},
     servers::ServerMetrics,
 };
 
@@ -42,9 +41,9 @@ impl ServerArgs {
     pub fn when(&self) -> Result<ServerMetrics, Failed> {
         Ok(match (self.server_metrics, self.server_metrics_interval) {
             (Some(When::Off), Some(_)) => {
-                return Err(anyhow!(
-                        "--server-metrics=off asks for nothing, and --server-metrics-interval for more than the usual; leave out one of them"
-                    )).or_exit(Exit::Usage);
+                bail_usage!(
+                    "--server-metrics=off asks for nothing, and --server-metrics-interval for more than the usual; leave out one of them"
+                );
             }
             (Some(When::Off), None) => ServerMetrics::Off,
             (_, Some(every)) if !every.is_zero() => ServerMetrics::Every(every),

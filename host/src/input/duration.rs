@@ -3,9 +3,6 @@
 use std::time::Duration;
 
 /// A plain number is seconds, as kperf has it; else a number with a unit.
-///
-/// # Errors
-/// Names what could not be read.
 pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse::<f64>() {
         return bounded(text, seconds);
@@ -14,9 +11,6 @@ pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
 }
 
 /// A number with a unit: `100us`, `1.5s`, `2m`, `1h`; parts add up (`1m30s`). A lone 0 needs none.
-///
-/// # Errors
-/// Names what could not be read.
 pub fn duration(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);

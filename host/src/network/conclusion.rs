@@ -214,20 +214,20 @@ fn means(run: &net::NetworkRun) -> Vec<report::Metric> {
             };
             labels.insert(key, value.clone());
         }
-        let mut metric = |name: String, value: f64| {
-            metrics.push(report::Metric {
-                name,
-                value,
-                unit: of.unit.clone(),
-                labels: labels.clone(),
-            });
-        };
-        metric(format!("network_{}", of.metric), of.estimate.mean);
+        let name = format!("network_{}", of.metric);
+        metrics.push(metric(&name, of.estimate.mean, &of.unit, &labels));
         if let Some(half) = of.estimate.ci95 {
-            metric(format!("network_{}_ci95", of.metric), half);
+            metrics.push(metric(&format!("{name}_ci95"), half, &of.unit, &labels));
         }
     }
     metrics
+}
+
+fn metric(name: &str, value: f64, unit: &str, labels: &report::Labels) -> report::Metric {
+    report::Metric {
+        labels: labels.clone(),
+        ..report::Metric::new(name, value, unit)
+    }
 }
 
 /// Adds the number of samples of each pair, and its first error.
@@ -245,12 +245,6 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
     }
     for ((client, server, path, variant), of) in pairs {
         let mut labels = pair(run, client, server, path, variant);
-        let metric = |name: &str, value: f64, unit: &str, labels: &report::Labels| report::Metric {
-            name: name.to_owned(),
-            value,
-            unit: unit.to_owned(),
-            labels: labels.clone(),
-        };
         let is_success = f64::from(u8::from(of.succeeded == of.tasks));
         results.metrics.extend([
             metric("network_samples", of.succeeded.into(), "count", &labels),

@@ -2,7 +2,7 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use kperf_network::{
     AllowList, Plan, Selection, Tolerance, ToolError, matrix,
     orchestrator::{OrchestratorOptions, Variant, never},
@@ -22,7 +22,7 @@ use kperf_results::threshold::ThresholdSpec;
 use crate::{
     input::profile,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
 /// As a file this is YAML or JSON:
@@ -164,10 +164,6 @@ impl Measurement {
     /// Loads the tool, and checks all that can be checked without workers.
     pub fn prepare(&self, plugins: &mut Plugins) -> Result<Prepared, Failed> {
         let plugin = load_tool(plugins, &self.benchmark)?;
-        self.prepare_with(plugin)
-    }
-
-    fn prepare_with(&self, plugin: Arc<Plugin>) -> Result<Prepared, Failed> {
         let refused = |error: ToolError| {
             let flag = flag("--benchmark", &self.benchmark);
             anyhow!("{flag}: {}", error.message)
@@ -191,7 +187,7 @@ impl Measurement {
         }
         self.check_tolerances().or_exit(Exit::Usage)?;
         if self.samples == 0 {
-            return Err(anyhow!("0 samples: there is nothing to measure")).or_exit(Exit::Usage);
+            bail_usage!("0 samples: there is nothing to measure");
         }
         Ok(Prepared {
             benchmark: result_name(&plugin),
@@ -218,11 +214,11 @@ impl Measurement {
                 .into_iter()
                 .find(|path| !paths.is_empty() && !paths.contains(path));
             if let Some(path) = left_out {
-                return Err(anyhow!(
+                bail!(
                     "{}: `{path}` is not among the paths to measure, {}; add it to --path",
                     flag("--tolerance", tolerance),
                     paths.join(", ")
-                ));
+                );
             }
         }
         Ok(())
@@ -233,20 +229,16 @@ impl Measurement {
         let mut axes: Vec<(String, Vec<Value>)> = Vec::new();
         for Axis { parameter, values } in &self.vary {
             let flag = flag("--vary", parameter);
-            if axes.iter().any(|(known, _)| known == parameter) {
-                return Err(anyhow!("{flag}: it is varied twice"));
-            }
-            if self.parameters.contains_key(parameter) {
-                return Err(anyhow!("{flag}: it is set to one value as well"));
-            }
-            if values.is_empty() {
-                return Err(anyhow!("{flag}: it has no values"));
-            }
+            let is_varied = axes.iter().any(|(known, _)| known == parameter);
+            ensure!(!is_varied, "{flag}: it is varied twice");
+            let is_set = self.parameters.contains_key(parameter);
+            ensure!(!is_set, "{flag}: it is set to one value as well");
+            ensure!(!values.is_empty(), "{flag}: it has no values");
             if let Some(twice) = (1..values.len())
                 .filter_map(|end| values.get(..=end)?.split_last())
                 .find_map(|(last, before)| before.contains(last).then_some(last))
             {
-                return Err(anyhow!("{flag}: {twice} stands there twice"));
+                bail!("{flag}: {twice} stands there twice");
             }
             axes.push((parameter.clone(), values.clone()));
         }
@@ -317,11 +309,10 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Faile
         .with_context(|| flag.clone())
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {
-        return Err(anyhow!(
+        bail_usage!(
             "{flag}: it is {}, not a tool; `plugin list` shows the tools",
             plugin.world().in_words()
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     Ok(plugin)
 }

@@ -123,13 +123,8 @@ impl Exports {
         self.messages
             .send(Message::Finish(Box::new(report), runs))
             .ok();
-        thread.join().unwrap_or_else(|_| {
-            let why = "the thread of the exporters panicked".to_owned();
-            Delivered {
-                failures: vec![("all".to_owned(), why)],
-                kept: None,
-            }
-        })
+        let panicked = |_| Delivered::none("the thread of the exporters panicked".to_owned());
+        thread.join().unwrap_or_else(panicked)
     }
 }
 
@@ -163,9 +158,15 @@ fn work(
 }
 
 impl Delivered {
+    fn none(why: String) -> Self {
+        Self {
+            failures: vec![("all".to_owned(), why)],
+            kept: None,
+        }
+    }
     /// Says which outputs failed, and where the report is instead. Returns true if none did.
     #[must_use]
-    pub fn say(&self) -> bool {
+    pub fn say_failures(&self) -> bool {
         for (name, why) in &self.failures {
             terminal::say(format_args!("output {name}: {why}"));
         }
@@ -278,11 +279,7 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
     let reports = match Reports::new(reports) {
         Ok(reports) => Arc::new(reports),
         Err(error) => {
-            let why = format!("the report cannot be written as JSON: {error}");
-            return Delivered {
-                failures: vec![("all".to_owned(), why)],
-                kept: None,
-            };
+            return Delivered::none(format!("the report cannot be written as JSON: {error}"));
         }
     };
     let mut failures = Vec::new();

@@ -154,6 +154,14 @@ impl From<LaunchError> for Failed {
     }
 }
 
+/// Returns a failure with [`Exit::Usage`], as `anyhow::bail!` returns an error.
+macro_rules! bail_usage {
+    ($($message:tt)+) => {
+        return Err($crate::process::exit::Exit::Usage.because(anyhow::anyhow!($($message)+)))
+    };
+}
+pub(crate) use bail_usage;
+
 pub trait OrExit<T> {
     fn or_exit(self, exit: Exit) -> Result<T, Failed>;
 }

@@ -39,9 +39,7 @@ impl Run {
         let target = target::resolve(&job.target).or_exit(Exit::Target)?;
         // `disable-compression` of the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
-        for warning in &target.warnings {
-            live.say(&format!("warning: {warning}"));
-        }
+        live.warn(&target.warnings);
         if let Some(source) = &job.prometheus {
             source.check()?;
         }

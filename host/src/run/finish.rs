@@ -59,7 +59,7 @@ pub fn deliver(
     let text = kperf_results::terminal::render(&report);
     let delivered = exports.finish(report);
     let is_printed = terminal::summary(&text, on_stderr);
-    let is_delivered = delivered.say();
+    let is_delivered = delivered.say_failures();
     match exit {
         Exit::Success if !is_printed || !is_delivered => Exit::Output,
         exit => exit,

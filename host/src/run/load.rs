@@ -31,8 +31,7 @@ use crate::{
 
 /// Fails only if nothing was measured.
 pub fn run_load(job: Job, specs: &[PhaseSpec], live: Live) -> Result<Exit, Failed> {
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     run_load_with(job, specs, live, &stop, None)
 }
 

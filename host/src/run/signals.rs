@@ -44,6 +44,13 @@ impl Drop for CleanUp {
     }
 }
 
+/// A new [`Stop`], which signals stop from now on.
+pub fn stop() -> Stop {
+    let stop = Stop::new();
+    install(&stop);
+    stop
+}
+
 /// From now on signals stop `stop`. A thread listens until the process ends.
 pub fn install(stop: &Stop) {
     static LISTENS: Once = Once::new();

@@ -190,14 +190,6 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
 }
 
 impl Locally {
-    /// In the order of the runners.
-    pub fn process_ids(&self) -> Vec<u32> {
-        self.runners
-            .iter()
-            .map(|runner| runner.child.id())
-            .collect()
-    }
-
     pub(super) fn name(&self) -> &str {
         &self.plan.name
     }

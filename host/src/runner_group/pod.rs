@@ -8,7 +8,7 @@ use std::{
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use http::HeaderValue;
 use kperf_load::{Stop, plan::EngineConfig};
 use kperf_pods::{
@@ -26,7 +26,7 @@ use crate::{
     output::{export::ExportTarget, live::Live, sink::Destination},
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
     run::{
@@ -64,8 +64,7 @@ pub struct Runner {
 /// Runs one member of a runner group: unpacks, connects, agrees on a start, sends, delivers the report. An error is
 /// also left in the store.
 pub fn run(mut runner: Runner, live: Live) -> Result<Exit, Failed> {
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     if let Some(parent) = runner.parent {
         end_with(parent, runner.store.clone());
     }
@@ -157,11 +156,8 @@ fn measure(
     live: Live,
 ) -> Result<Exit, Failed> {
     if runner.index >= plan.count {
-        return Err(Exit::Usage.because(anyhow!(
-            "there is no runner {} in a group of {}",
-            runner.index,
-            plan.count
-        )));
+        let (index, count) = (runner.index, plan.count);
+        bail_usage!("there is no runner {index} in a group of {count}");
     }
     let (job, specs) = own_job(runner, plan, &live)?;
     mail.clock_ahead_ms = waiter.wait(store.clock_ahead_ms());
@@ -169,12 +165,9 @@ fn measure(
         say(format_args!("{} is ready", runner.name));
         let start = waiter
             .wait(meet(store, plan, runner.index, mail, stop))
-            .map_err(|error| Failed {
-                exit: match error {
-                    MeetError::Stopped => Exit::Interrupted,
-                    _ => Exit::Failure,
-                },
-                error: error.into(),
+            .map_err(|error| match error {
+                MeetError::Stopped => Exit::Interrupted.because(error),
+                _ => Exit::Failure.because(error),
             })?;
         mail.ready_unix_us = unix_us();
         let ahead = start.start_unix_us.saturating_sub(unix_us());

@@ -19,10 +19,8 @@ struct Metrics(Vec<report::Metric>);
 impl Metrics {
     fn add(&mut self, name: &str, value: f64, unit: &str, pairs: &[(&str, &str)]) {
         self.0.push(report::Metric {
-            name: name.to_owned(),
-            value,
-            unit: unit.to_owned(),
             labels: report::labels(pairs.iter().copied()),
+            ..report::Metric::new(name, value, unit)
         });
     }
 

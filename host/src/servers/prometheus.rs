@@ -128,13 +128,10 @@ impl Source {
 
 impl ClientError {
     pub(crate) fn into_failed(self) -> Failed {
-        Failed {
-            exit: if self.is_usage() {
-                Exit::Usage
-            } else {
-                Exit::Target
-            },
-            error: self.into(),
+        if self.is_usage() {
+            Exit::Usage.because(self)
+        } else {
+            Exit::Target.because(self)
         }
     }
 }

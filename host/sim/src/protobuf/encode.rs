@@ -124,7 +124,7 @@ fn put(out: &mut Vec<u8>, number: u64, of: GoType, value: &Value) {
         (Shape::Quantity, Value::String(_)) => {
             bytes(out, number, &message(&|out| bytes(out, 1, text)))
         }
-        (Shape::Quantity, _) => {
+        (Shape::Quantity | Shape::Raw, _) => {
             bytes(
                 out,
                 number,
@@ -151,13 +151,6 @@ fn put(out: &mut Vec<u8>, number: u64, of: GoType, value: &Value) {
                 varint(out, 2, at.subsec_nanosecond().into());
             });
             bytes(out, number, &at);
-        }
-        (Shape::Raw, _) => {
-            bytes(
-                out,
-                number,
-                &message(&|out| bytes(out, 1, value.to_string().as_bytes())),
-            );
         }
         (Shape::List(of), _) => {
             for item in value.as_array().into_iter().flatten() {

@@ -103,22 +103,12 @@ struct Objects {
     compacted: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Collection {
     objects: RwLock<Objects>,
     /// Encoded list items, by namespace.
     cached: Mutex<CachedItems>,
     changed: watch::Sender<u64>,
-}
-
-impl Default for Collection {
-    fn default() -> Self {
-        Self {
-            objects: RwLock::default(),
-            cached: Mutex::default(),
-            changed: watch::Sender::new(0),
-        }
-    }
 }
 
 impl Collection {

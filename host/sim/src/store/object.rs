@@ -111,21 +111,9 @@ fn encode(value: &Value) -> (Bytes, usize) {
     let Value::Object(map) = value else {
         return (Bytes::from(value.to_string()), 0);
     };
-    out.extend_from_slice(b"{\"kind\":");
-    out.extend_from_slice(
-        map.get("kind")
-            .unwrap_or(&Value::Null)
-            .to_string()
-            .as_bytes(),
-    );
-    out.extend_from_slice(b",\"apiVersion\":");
-    out.extend_from_slice(
-        map.get("apiVersion")
-            .unwrap_or(&Value::Null)
-            .to_string()
-            .as_bytes(),
-    );
-    out.push(b',');
+    let (kind, api_version) = (&value["kind"], &value["apiVersion"]);
+    let head = format!("{{\"kind\":{kind},\"apiVersion\":{api_version},");
+    out.extend_from_slice(head.as_bytes());
     let body_at = out.len();
     out.extend_from_slice(b"\"metadata\":");
     // Writing JSON values to memory cannot fail.

@@ -2,13 +2,13 @@
 
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, anyhow, bail};
+use anyhow::{Context as _, bail};
 use kperf_report::{Report, SCHEMA};
 use kperf_text::file::{self, Kind};
 
 use crate::{
     cli::reports::documents,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
 /// No run may count twice: not on one side, and not on both.
@@ -28,7 +28,7 @@ pub(super) fn read(
     let is_before = |run: &&Report| before.iter().any(|one| one.run_id == run.run_id);
     if let Some(both) = after.iter().find(is_before) {
         let name = both.label("file").unwrap_or_default();
-        return Err(anyhow!("{name}: the same run is on both sides")).or_exit(Exit::Usage);
+        bail_usage!("{name}: the same run is on both sides");
     }
     Ok((before, after))
 }
@@ -59,12 +59,11 @@ fn reports(
             .with_context(|| format!("cannot read a report from {}", path.display()))
             .or_exit(Exit::Usage)?;
         if reports.iter().any(|known| known.run_id == report.run_id) {
-            return Err(anyhow!(
+            bail_usage!(
                 "{}: the run {} is there twice, and would count twice",
                 path.display(),
                 report.run_id
-            ))
-            .or_exit(Exit::Usage);
+            );
         }
         report.labels.insert("file".to_owned(), name(path, folder));
         shorten(&mut report);

@@ -34,8 +34,7 @@ impl Begun {
         place: &str,
     ) -> Result<Self, Failed> {
         let exports = Exports::begin(outputs, &run_id)?;
-        let mut facts = network::facts(run_id, tool, place, Vec::new());
-        facts.start = start;
+        let facts = network::facts(run_id, start, tool, place);
         Ok(Self { facts, exports })
     }
 
@@ -44,7 +43,7 @@ impl Begun {
     pub fn finish(self, run: &NetworkRun, limits: &Limits) -> Exit {
         let conclusion = network::conclude(&self.facts, run, limits);
         let is_printed = terminal::report(&conclusion.text, self.exports.are_on_stdout());
-        let is_delivered = self.exports.finish(conclusion.summary).say();
+        let is_delivered = self.exports.finish(conclusion.summary).say_failures();
         Exit::of_measurement(conclusion.exit, is_printed && is_delivered, false)
     }
 }

@@ -5,13 +5,12 @@ use std::{
     time::{Duration, SystemTime},
 };
 
-use anyhow::{Context as _, anyhow};
+use anyhow::Context as _;
 use clap::{Args, ValueEnum};
 use kperf_cluster::{
     RunId,
     api::{Cluster, Code},
 };
-use kperf_load::Stop;
 use kperf_network::RunCertificates;
 use kperf_pods::{
     LaunchError,
@@ -33,7 +32,7 @@ use crate::{
     output::live::Live,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
     run::signals::{self, CleanUp},
@@ -61,10 +60,7 @@ pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
         writable(&args.output_directory).or_exit(Exit::Usage)?;
     }
     if args.target.sim.is_some() {
-        return Err(anyhow!(
-            "--sim: the simulator runs no pods; `net run` measures on this machine"
-        ))
-        .or_exit(Exit::Usage);
+        bail_usage!("--sim: the simulator runs no pods; `net run` measures on this machine");
     }
     let Connected {
         cluster,
@@ -80,8 +76,7 @@ pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
     }
     let (tool, server) = (Some(&*prepared.plugin), resolved.server.url());
     let begun = Begun::new(outputs, id.clone(), start, tool, &server)?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     spec.credentials = credentials()?;
     let cleaning = CleanUp::of(&id);
     let launched = waiter.wait(launch(cluster, &spec, &stop, &|event| {

@@ -41,8 +41,7 @@ pub fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
     local::workers(usize::from(args.workers), &prepared.selection).or_exit(Exit::Usage)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     check_results(args.results.as_deref()).or_exit(Exit::Usage)?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let start = SystemTime::now();
     let run_id = run_id::new(start, run_id::drawn_seed());
     let tool = Some(&*prepared.plugin);

@@ -36,8 +36,7 @@ use crate::{
 mod hand_over;
 
 pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let waiter = Waiter::with_threads(1).or_exit(Exit::Failure)?;
     let Some(place) = &args.results_to else {
         let (_, exit) = measured(args, &waiter, stop, None, live)?;

@@ -6,6 +6,7 @@ use kperf_network::{TaskRecord, orchestrator::Progress};
 use kperf_text::Amount;
 
 use crate::{
+    network::progress_line,
     output::live::{Bar, Live},
     terminal::say,
 };
@@ -44,28 +45,22 @@ impl TaskProgress {
 
     fn show(&self, progress: Progress<'_>) {
         match (progress, &self.bar) {
-            (Progress::Registered { workers, expected }, None) => {
-                say(format_args!("{workers} of {expected} workers"));
-            }
+            (Progress::Ended { task, .. }, None) => say(format_args!("  {}", self.outcome(task))),
+            (_, None) => progress_line(progress).into_iter().for_each(say),
             (Progress::Registered { workers, expected }, Some(bar)) => {
                 bar.set_text(&format!("{workers} of {expected} workers"));
-            }
-            (Progress::Begins { task, done, total }, None) => {
-                say(format_args!("[{}/{total}] {task}", done + 1));
             }
             (Progress::Begins { task, done, total }, Some(bar)) => {
                 bar.set_total(total as u64);
                 bar.set_done(done as u64);
                 bar.set_text(&task.to_string());
             }
-            (Progress::Ended { task, .. }, None) => say(format_args!("  {}", self.outcome(task))),
             (Progress::Ended { task, done, .. }, Some(bar)) => {
                 bar.set_done(done as u64);
                 if task.error.is_some() {
                     bar.say(&format!("task {}: {}", task.key, self.outcome(task)));
                 }
             }
-            (Progress::Lost { worker }, None) => say(format_args!("worker {worker} is lost")),
             (Progress::Lost { worker }, Some(bar)) => {
                 bar.say(&format!("worker {worker} is lost"));
             }

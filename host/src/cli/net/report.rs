@@ -23,7 +23,7 @@ use crate::{
     load::run_id,
     network::{Limits, PluginTool, load_tool, result_name},
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
 pub fn run(args: &ReportArgs) -> Result<Exit, Failed> {
@@ -50,27 +50,25 @@ fn measured(
     let shown = args.results.display();
     let file = ResultsFile::read(&args.results).or_exit(Exit::Usage)?;
     if file.results.is_empty() {
-        return Err(anyhow!("{shown}: there are no tasks in it")).or_exit(Exit::Usage);
+        bail_usage!("{shown}: there are no tasks in it");
     }
     let mut run = file.run();
     let Some(name) = &args.benchmark else {
         if file.is_foreign() {
-            return Err(anyhow!(
+            bail_usage!(
                 "{shown}: it does not say what its outputs mean; name their tool with --benchmark"
-            ))
-            .or_exit(Exit::Usage);
+            );
         }
         return Ok((run, None));
     };
     let plugin = load_tool(plugins, name)?;
     let name = result_name(&plugin);
     if !run.benchmark.is_empty() && run.benchmark != name {
-        return Err(anyhow!(
+        bail_usage!(
             "{}: {shown} is of {}",
             flag("--benchmark", &name),
             run.benchmark
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     run.benchmark = name;
     let config = plugin.resolve_config(None).or_exit(Exit::Failure)?;

@@ -4,7 +4,6 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use kperf_load::Stop;
 use kperf_network::{
     Address, AllowList, RunCertificates, WorkerInfo, machine,
     worker::{self, WorkerOptions},
@@ -44,8 +43,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
     let allow = AllowList::with(args.allow)
         .map_err(|error| anyhow!("--allow: {}", error.message))
         .or_exit(Exit::Usage)?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let waiter = Waiter::with_threads(1).or_exit(Exit::Failure)?;
     let options = WorkerOptions {
         host,

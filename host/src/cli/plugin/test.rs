@@ -46,7 +46,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
     let is_printed = terminal::report(&text(&checks), exports.are_on_stdout());
     let mut report = checks.report(&name, run_id, now);
     let exit = Exit::from(answer::give(&mut report, &Circumstances::default()));
-    let is_delivered = exports.finish(report).say();
+    let is_delivered = exports.finish(report).say_failures();
     Ok(Exit::of_measurement(
         exit,
         is_printed && is_delivered,

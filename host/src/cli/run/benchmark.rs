@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use anyhow::anyhow;
 use kperf_runtime::Plugin;
 
 use super::RunArgs;
@@ -15,7 +14,7 @@ use crate::{
     load::target::TargetChoice,
     output::live::Live,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::{Exit, Failed, OrExit as _, bail_usage},
     run::job::Job,
 };
 
@@ -27,10 +26,10 @@ pub(super) fn run(
 ) -> Result<Exit, Failed> {
     let labels = labels(&args.labels)?;
     if let Some(flag) = args.load.given() {
-        return Err(anyhow!(
+        bail_usage!(
             "{flag} is for loads of requests; {} is a benchmark, which is configured with --config and --set",
             plugin.info().name
-        )).or_exit(Exit::Usage);
+        );
     }
     let file = args.config.as_deref();
     let (config, keys) = benchmark_config(plugin, file, &args.sets, |config| config)?;

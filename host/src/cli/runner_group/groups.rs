@@ -1,6 +1,5 @@
 //! Runner groups that are in a cluster.
 
-use anyhow::anyhow;
 use kperf_pods::group::{Found, find};
 use tokio::task::JoinSet;
 
@@ -10,17 +9,16 @@ use crate::{
         cluster::{self, Connected},
     },
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
 };
 
 pub(super) fn connect(args: &TargetArgs) -> Result<Connected, Failed> {
     if args.sim.is_some() {
-        return Err(anyhow!(
+        bail_usage!(
             "the simulator runs no pods; --sim goes with `rg run --local N`, or start `kperf-host sim` and give its kubeconfig"
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     cluster::connect(args, Waiter::with_threads(2).or_exit(Exit::Failure)?)
 }
@@ -43,10 +41,7 @@ pub(super) fn named(
                 [] => "is none".to_owned(),
                 there => format!("are {}", there.join(", ")),
             };
-            return Err(anyhow!(
-                "there is no runner group {name} in {namespace}; there {there}"
-            ))
-            .or_exit(Exit::Usage);
+            bail_usage!("there is no runner group {name} in {namespace}; there {there}");
         };
         groups.push(group.clone());
     }

@@ -18,7 +18,7 @@ use crate::{
     output::{export::Exports, live::Live},
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
     run::{deliver, signals},
@@ -36,15 +36,11 @@ pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
     let namespace = &args.place.namespace;
     let groups = named(&connected, namespace, &args.groups)?;
     if groups.is_empty() {
-        return Err(anyhow!(
-            "there are no runner groups in {namespace}; `rg run` makes one"
-        ))
-        .or_exit(Exit::Usage);
+        bail_usage!("there are no runner groups in {namespace}; `rg run` makes one");
     }
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     check_outputs(&args.output, &names, &mut plugins)?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let within = match (args.wait, args.timeout.is_zero()) {
         (false, _) => Some(Duration::ZERO),
         (true, true) => None,

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow, bail};
 use kperf_cluster::access::grant::Grant;
-use kperf_load::Stop;
 use kperf_pods::group::check_rights;
 
 use super::{
@@ -19,7 +18,7 @@ use crate::{
     output::live::Live,
     plugins::Plugins,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
     run::signals,
@@ -31,10 +30,9 @@ use crate::{
 
 pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
     if args.server.when()?.asked() && !args.wait && args.local.is_none() {
-        return Err(anyhow!(
+        bail_usage!(
             "nobody is there to ask the server once the runners are over; add --wait to --server-metrics"
-        ))
-        .or_exit(Exit::Usage);
+        );
     }
     let uris = each(&args.groups, |text| Ok(text.parse::<SpecUri>()?))?;
     let is_config_map = |uri| matches!(uri, &SpecUri::ConfigMap { .. });
@@ -92,11 +90,10 @@ fn prepared(
         let group = prepare(file, &uri.default_name(), options, plugins)?;
         live.warn(&group.warnings);
         if groups.iter().any(|other| other.name == group.name) {
-            return Err(anyhow!(
+            bail_usage!(
                 "two runner groups are called {}; give one of them another `name` in its file",
                 group.name
-            ))
-            .or_exit(Exit::Usage);
+            );
         }
         groups.push(group);
     }
@@ -110,8 +107,7 @@ fn locally(
     live: &Live,
 ) -> Result<Exit, Failed> {
     let target = args.place.target.for_local_runners()?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let mut observer = target.observe(args.server.when()?)?;
     if let Some(observer) = &mut observer {
         observer.ready();
@@ -151,8 +147,7 @@ fn in_cluster(
         .flat_map(|group| &group.grants)
         .any(|grant| grant.namespace().is_none());
     waiter.wait(check_rights(cluster, namespace, everywhere))?;
-    let stop = Stop::new();
-    signals::install(&stop);
+    let stop = signals::stop();
     let mut observer = if args.wait {
         Observer::begin(&resolved.server, false, args.server.when()?)
     } else {

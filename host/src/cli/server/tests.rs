@@ -1,4 +1,5 @@
 use super::*;
+use crate::process::exit::Exit;
 
 #[test]
 fn off_is_not_asked_again_and_again() {

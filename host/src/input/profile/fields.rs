@@ -1,8 +1,13 @@
 //! Reads typed values from the keys of a mapping. Strict about names and types, but takes what kperf's YAML 1.1 takes.
 
+use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
 
-use super::{document::Document, locate, problem::Problem};
+use super::{
+    document::{Document, to_json},
+    locate,
+    problem::Problem,
+};
 use crate::terminal::closest::closest;
 
 /// Reads values from mappings, and collects problems.
@@ -13,7 +18,22 @@ pub(super) struct Reader<'a> {
     pub(super) warnings: Vec<Problem>,
 }
 
-impl Reader<'_> {
+impl<'a> Reader<'a> {
+    pub(super) fn new(document: &'a Document, lenient: bool) -> Self {
+        Self {
+            document,
+            lenient,
+            problems: Vec::new(),
+            warnings: document.warnings.clone(),
+        }
+    }
+
+    /// None for a value that JSON cannot express, which is a problem.
+    pub(super) fn json(&mut self, path: &str, value: &Yaml) -> Option<Value> {
+        let json = to_json(path, value);
+        json.map_err(|(path, message)| self.problem(&path, message))
+            .ok()
+    }
     pub(super) fn problem(&mut self, path: &str, message: impl Into<String>) {
         self.problems.push(self.document.problem(path, message));
     }
@@ -127,6 +147,12 @@ impl Reader<'_> {
 /// The value of a key; none for null, too.
 pub(super) fn given<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> {
     map.get(key).filter(|value| !value.is_null())
+}
+
+/// None unless the value is a list of nothing but texts.
+pub(super) fn as_texts(value: &Yaml) -> Option<Vec<String>> {
+    let items = value.as_sequence()?.iter();
+    items.map(|item| item.as_str().map(str::to_owned)).collect()
 }
 
 fn what(value: &Yaml) -> String {

@@ -9,8 +9,8 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     Problem, Profile,
-    document::{Document, to_json},
-    fields::{Reader, given},
+    document::Document,
+    fields::{Reader, as_texts, given},
     locate, parse,
     problem::ProfileError,
 };
@@ -82,12 +82,7 @@ pub fn read_group(path: &Path, lenient: bool) -> Result<GroupFile, ProfileError>
 /// Reads a spec file from its text. `file` is for messages, and plugin paths are relative to it.
 pub fn group(text: &str, file: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
     let document = Document::parse(text, file, lenient)?;
-    let mut reader = Reader {
-        document: &document,
-        lenient,
-        problems: Vec::new(),
-        warnings: document.warnings.clone(),
-    };
+    let mut reader = Reader::new(&document, lenient);
     let read = reader.group(&document);
     let Reader {
         mut problems,
@@ -158,7 +153,7 @@ impl Reader<'_> {
             name: self.text("", top, "name"),
             image: self.text("", top, "image"),
             image_pull_policy,
-            tolerations: match self.json(top, "tolerations") {
+            tolerations: match self.json_of(top, "tolerations") {
                 Some(Value::Array(tolerations)) => tolerations,
                 None => Vec::new(),
                 Some(_) => {
@@ -166,7 +161,7 @@ impl Reader<'_> {
                     Vec::new()
                 }
             },
-            resources: match self.json(top, "resources") {
+            resources: match self.json_of(top, "resources") {
                 Some(resources @ Value::Object(_)) => resources,
                 None => Value::Null,
                 Some(_) => {
@@ -193,14 +188,8 @@ impl Reader<'_> {
         u32::try_from(value.clamp(least, most)).unwrap_or(1)
     }
 
-    fn json(&mut self, top: &Mapping, key: &str) -> Option<Value> {
-        match to_json(key, given(top, key)?) {
-            Ok(value) => Some(value),
-            Err((path, message)) => {
-                self.problem(&path, message);
-                None
-            }
-        }
+    fn json_of(&mut self, top: &Mapping, key: &str) -> Option<Value> {
+        self.json(key, given(top, key)?)
     }
 
     fn affinity(&mut self, top: &Mapping) -> Vec<(String, Vec<String>)> {
@@ -258,12 +247,8 @@ impl Reader<'_> {
         let Some(value) = value else {
             return Vec::new();
         };
-        let texts = value.as_sequence().map(|items| {
-            let texts = items.iter().map(|item| item.as_str().map(str::to_owned));
-            texts.collect::<Option<Vec<_>>>()
-        });
-        match texts {
-            Some(Some(texts)) if !texts.is_empty() => texts,
+        match as_texts(value) {
+            Some(texts) if !texts.is_empty() => texts,
             _ => {
                 self.problem(path, "must be a list of texts");
                 Vec::new()

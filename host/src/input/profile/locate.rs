@@ -235,8 +235,11 @@ impl Node {
     /// The node at a path, and the position of the key or list element that leads to it.
     pub(super) fn find(self: &Arc<Self>, path: &str) -> Option<(Position, &Self)> {
         let mut found = (self.at, self.as_ref());
-        for step in steps(path)? {
-            found = match (&found.1.content, step) {
+        let mut rest = path;
+        while !rest.is_empty() {
+            let next;
+            (next, rest) = step(rest)?;
+            found = match (&found.1.content, next) {
                 (Content::List(items), Step::Item(index)) => {
                     let node = items.get(index)?;
                     (node.at, node.as_ref())
@@ -320,17 +323,6 @@ pub(super) fn parent(path: &str) -> Option<&str> {
         rest = step(rest)?.1;
     }
     path.get(..end)
-}
-
-fn steps(path: &str) -> Option<Vec<Step>> {
-    let mut steps = Vec::new();
-    let mut rest = path;
-    while !rest.is_empty() {
-        let (found, after) = step(rest)?;
-        steps.push(found);
-        rest = after;
-    }
-    Some(steps)
 }
 
 fn step(path: &str) -> Option<(Step, &str)> {

@@ -9,8 +9,8 @@ use serde_yaml::{Mapping, Value as Yaml};
 
 use super::{
     ContentType, Entry, PluginRef, Profile, Read, Spec,
-    document::{Document, to_json},
-    fields::{Reader, given},
+    document::Document,
+    fields::{Reader, as_texts, given},
     kind::{KINDS, Kind},
     locate,
     problem::ProfileError,
@@ -41,17 +41,15 @@ const SPEC: &[&str] = &[
 ];
 
 pub(super) fn profile(document: Document, lenient: bool) -> Result<Read, ProfileError> {
-    let mut reader = Reader {
-        document: &document,
-        lenient,
-        problems: Vec::new(),
-        warnings: document.warnings.clone(),
-    };
+    let mut reader = Reader::new(&document, lenient);
     let (description, specs) = reader.top(&document.value);
-    let thresholds = reader.thresholds(&document.value);
-    let (grants, warm_up) = match &document.value {
-        Yaml::Mapping(top) => (reader.grants(top), reader.warm_up(top)),
-        _ => (Vec::new(), None),
+    let (thresholds, grants, warm_up) = match &document.value {
+        Yaml::Mapping(top) => (
+            reader.thresholds(top),
+            reader.grants(top),
+            reader.warm_up(top),
+        ),
+        _ => Default::default(),
     };
     let Reader {
         problems, warnings, ..
@@ -134,18 +132,11 @@ impl Reader<'_> {
             .map(Duration::from_secs)
     }
 
-    fn thresholds(&mut self, value: &Yaml) -> Vec<String> {
-        let Yaml::Mapping(top) = value else {
-            return Vec::new();
-        };
+    fn thresholds(&mut self, top: &Mapping) -> Vec<String> {
         let Some(list) = given(top, "thresholds") else {
             return Vec::new();
         };
-        let texts = list.as_sequence().map(|items| {
-            let texts = items.iter().map(|item| item.as_str().map(str::to_owned));
-            texts.collect::<Option<Vec<_>>>()
-        });
-        if let Some(Some(texts)) = texts {
+        if let Some(texts) = as_texts(list) {
             return texts;
         }
         self.problem(
@@ -322,13 +313,7 @@ impl Reader<'_> {
         let config_path = locate::child(path, "config");
         let config = match given(map, "config") {
             None => None,
-            Some(value @ Yaml::Mapping(_)) => match to_json(&config_path, value) {
-                Ok(config) => Some(config),
-                Err((path, message)) => {
-                    self.problem(&path, message);
-                    None
-                }
-            },
+            Some(value @ Yaml::Mapping(_)) => self.json(&config_path, value),
             Some(_) => {
                 self.problem(&config_path, "must be a mapping");
                 None
@@ -385,13 +370,7 @@ impl Reader<'_> {
             let value = if kind.texts.contains(&name) {
                 self.text(&config_path, fields, key).map(Value::String)
             } else {
-                match to_json(&field_path, value) {
-                    Ok(value) => Some(value),
-                    Err((path, message)) => {
-                        self.problem(&path, message);
-                        None
-                    }
-                }
+                self.json(&field_path, value)
             };
             if now.is_some() && config.contains_key(name) {
                 self.problem(

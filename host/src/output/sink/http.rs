@@ -6,7 +6,6 @@
 //! jittered pauses, only when the plugin allows it and only after failures that say nothing about the request.
 
 use std::{
-    fmt,
     sync::OnceLock,
     time::{Duration, SystemTime},
 };
@@ -96,18 +95,21 @@ struct Missed {
     receipt: Option<Receipt>,
 }
 
+impl Missed {
+    fn unanswered(why: String) -> Self {
+        Self {
+            why,
+            retry_after: None,
+            receipt: None,
+        }
+    }
+}
+
 /// Sends deliveries. TLS is set up with the first of them: most runs have none.
+#[derive(Debug)]
 pub(super) struct Client {
     limits: HttpLimits,
     connections: OnceLock<Result<Https, String>>,
-}
-
-impl fmt::Debug for Client {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Client")
-            .field("limits", &self.limits)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Client {
@@ -156,11 +158,7 @@ impl Client {
             let missed = match timeout_at(try_end, self.exchange(client, request.clone())).await {
                 Ok(Ok(receipt)) => return Ok(receipt),
                 Ok(Err(missed)) => missed,
-                Err(_) => Missed {
-                    why: "no answer before the deadline".to_owned(),
-                    retry_after: None,
-                    receipt: None,
-                },
+                Err(_) => Missed::unanswered("no answer before the deadline".to_owned()),
             };
             let pause = missed.retry_after.unwrap_or_else(|| self.pause(tries));
             let left = end.saturating_duration_since(Instant::now());
@@ -197,15 +195,10 @@ impl Client {
         client: &Https,
         request: Request<Full<Bytes>>,
     ) -> Result<Receipt, Missed> {
-        let failed = |why: String| Missed {
-            why,
-            retry_after: None,
-            receipt: None,
-        };
         let response = client
             .request(request)
             .await
-            .map_err(|error| failed(with_causes(&error)))?;
+            .map_err(|error| Missed::unanswered(with_causes(&error)))?;
         let status = response.status();
         let retry_after = retry_after(response.headers());
         let headers = response.headers().iter().filter_map(|(name, value)| {
@@ -217,7 +210,7 @@ impl Client {
         let mut kept = Vec::new();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
-                failed(format!("the answer broke off: {}", with_causes(&error)))
+                Missed::unanswered(format!("the answer broke off: {}", with_causes(&error)))
             })?;
             let Ok(data) = frame.into_data() else {
                 continue;

@@ -52,17 +52,13 @@ pub enum ClientError {
 }
 
 impl ClientError {
-    pub fn is_bad_query(&self) -> bool {
-        matches!(self, Self::Refused { is_bad: true, .. })
-    }
-
     pub fn is_unreachable(&self) -> bool {
         matches!(self, Self::Unreachable { .. })
     }
 
     /// True if the user's flags or file are wrong.
     pub fn is_usage(&self) -> bool {
-        self.is_bad_query() || matches!(self, Self::Access(_))
+        matches!(self, Self::Refused { is_bad: true, .. } | Self::Access(_))
     }
 }
 
@@ -79,19 +75,12 @@ pub(super) struct Answer {
     pub(super) warnings: Vec<String>,
 }
 
+#[derive(Debug)]
 pub struct Client {
     http: Https,
     access: Access,
     /// Without a slash at the end.
     base: String,
-}
-
-impl std::fmt::Debug for Client {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Client")
-            .field("base", &self.base)
-            .finish_non_exhaustive()
-    }
 }
 
 impl Client {
@@ -347,16 +336,12 @@ fn read(answer: &Value) -> Result<Answer, String> {
             .filter(|(_, value)| !value.is_nan())
             .collect(),
     };
-    let result = data["result"].as_array();
+    let result = data["result"].as_array().into_iter().flatten();
     let series = match data["resultType"].as_str().unwrap_or_default() {
         "vector" => result
-            .into_iter()
-            .flatten()
             .map(|series| of(series, pair(&series["value"]).into_iter().collect()))
             .collect(),
         "matrix" => result
-            .into_iter()
-            .flatten()
             .map(|series| {
                 let values = series["values"].as_array();
                 of(

@@ -127,10 +127,7 @@ impl Pods {
                 true
             }
         };
-        let labels = [Label {
-            key: "part".to_owned(),
-            value: name.to_owned(),
-        }];
+        let labels = [Label::from(("part", name))];
         let startup =
             tracker.report_latency("pod_startup", &labels, "sent", "ready", clock::RECEIVED)?;
         let more = [&CREATION[..], &MEASURED].concat();

@@ -350,15 +350,11 @@ fn report_times(tracker: &Tracker, old: usize, step: &str) {
             is_known.then(|| reached.received_ns.saturating_sub(object.sent_ns))
         }));
     }
-    let label = |key: &str, value: &str| Label {
-        key: key.to_owned(),
-        value: value.to_owned(),
-    };
-    let part = label("part", step);
+    let part = Label::from(("part", step));
     let missing = seen - old - times.len();
     if missing > 0 {
         // The host counts these as missing in the distribution.
-        let labels = [part.clone(), label("transition", "reached")];
+        let labels = [part.clone(), Label::from(("transition", "reached"))];
         run::report_metric("objects_without_times", missing as f64, "objects", &labels);
     }
     run::report_distribution("reached", &[part], &times);

@@ -4,7 +4,7 @@ use kperf_sdk::report::Report;
 
 use crate::{
     pauses,
-    units::{beside, number, percent, time},
+    units::{beside, capital, number, percent, time},
 };
 
 /// True if a sentence is good news, which decides its colour.
@@ -60,14 +60,11 @@ pub(crate) fn headline(report: &Report, is_run: bool) -> News {
         "measured" | "no-answer" | "interrupted" => Mark::Doubtful,
         _ => Mark::Bad,
     };
-    let mut text = match &*report.answer.message {
+    let text = match &*report.answer.message {
         "" => requests(report),
         message => message.to_owned(),
     };
-    if let Some(first) = text.get_mut(..1) {
-        first.make_ascii_uppercase();
-    }
-    news(mark, text)
+    news(mark, capital(&text))
 }
 
 /// `10 000 requests: half of them within 1.2 ms, 99 % within 4 ms`.
@@ -204,13 +201,7 @@ fn rejected(report: &Report) -> Option<News> {
 fn busy_servers(report: &Report) -> Vec<News> {
     let of = |name: &str, instance: &str| {
         let mut metrics = report.metrics.iter();
-        let found = metrics.find(|one| {
-            one.name == name
-                && one
-                    .labels
-                    .get("instance")
-                    .is_some_and(|own| own == instance)
-        });
+        let found = metrics.find(|one| one.name == name && one.label("instance") == Some(instance));
         found.map(|one| one.value)
     };
     let used = report.metrics.iter();

@@ -21,8 +21,6 @@ const LEAST_SECONDS: f64 = 0.5;
 const PERCENTILES: [f64; 7] = [0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 1.0];
 const PERCENTILE_WORDS: &[&str] = &["50 %", "75 %", "90 %", "95 %", "99 %", "99.9 %", "100 %"];
 
-const OVER_TIME: &str = "seconds since the start";
-
 /// All charts that have something to show.
 pub(crate) fn of(reports: &[Report]) -> Vec<Figure> {
     let history = match reports {
@@ -82,13 +80,9 @@ fn second(report: &Report, interval: &Interval) -> f64 {
 
 /// When an incident began and ended, in seconds since the start.
 fn incident(report: &Report) -> Option<Span> {
-    let at = |name: &str| {
-        let mut metrics = report.metrics.iter();
-        Some(metrics.find(|metric| metric.name == name)?.value)
-    };
     Some(Span {
-        begin: at("incident_begin")?,
-        end: at("incident_end")?,
+        begin: report.metric("incident_begin")?,
+        end: report.metric("incident_end")?,
     })
 }
 
@@ -155,6 +149,19 @@ fn quantile(interval: &Interval, name: &str, q: f64) -> Option<f64> {
     Some(series.response_time.quantile_ns(q)? as f64 / 1e9)
 }
 
+/// A chart over the time of the runs, with their phases and pauses.
+fn over_runs(reports: &[Report], title: &'static str, y: Unit, lines: Vec<Line>) -> Figure {
+    Figure {
+        title,
+        x_title: "seconds since the start",
+        x: Unit::Seconds,
+        y,
+        lines,
+        marks: marks(reports),
+        shaded: shaded(reports),
+    }
+}
+
 fn response_times(reports: &[Report]) -> Figure {
     let lines = match reports {
         [report] => match most_frequent(report)[..] {
@@ -175,19 +182,12 @@ fn response_times(reports: &[Report]) -> Figure {
             })
             .collect(),
     };
-    Figure {
-        title: if reports.len() > 1 {
-            "99 % of the requests within"
-        } else {
-            "Response time"
-        },
-        x_title: OVER_TIME,
-        x: Unit::Seconds,
-        y: Unit::Seconds,
-        lines,
-        marks: marks(reports),
-        shaded: shaded(reports),
-    }
+    let title = if reports.len() > 1 {
+        "99 % of the requests within"
+    } else {
+        "Response time"
+    };
+    over_runs(reports, title, Unit::Seconds, lines)
 }
 
 /// Requests a second in each interval, without the short rest at the end of a phase, which says nothing about a rate.
@@ -214,15 +214,7 @@ fn rates(reports: &[Report]) -> Figure {
         }
         runs => runs.iter().map(|run| of_run(run, succeeded(run))).collect(),
     };
-    Figure {
-        title: "Requests a second",
-        x_title: OVER_TIME,
-        x: Unit::Seconds,
-        y: Unit::Number,
-        lines,
-        marks: marks(reports),
-        shaded: shaded(reports),
-    }
+    over_runs(reports, "Requests a second", Unit::Number, lines)
 }
 
 /// Cores that each API server used, if its metrics were read during the run.
@@ -252,15 +244,8 @@ fn servers(reports: &[Report]) -> Figure {
             lines.collect()
         }
     };
-    Figure {
-        title: "Processor cores that the API server used",
-        x_title: OVER_TIME,
-        x: Unit::Seconds,
-        y: Unit::Number,
-        lines,
-        marks: marks(reports),
-        shaded: shaded(reports),
-    }
+    let title = "Processor cores that the API server used";
+    over_runs(reports, title, Unit::Number, lines)
 }
 
 /// Response times by rate, for a run that tried several rates.

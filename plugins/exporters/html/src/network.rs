@@ -8,7 +8,7 @@ use maud::{Markup, html};
 use crate::{
     answer::{Mark, News},
     table::{Cell, table},
-    units::{in_unit, with_interval},
+    units::{capital, in_unit, with_interval},
 };
 
 /// Labels that say between which workers, over which path and with which parameters a metric was measured.
@@ -376,12 +376,4 @@ fn words(name: &str) -> String {
         .find_map(|unit| name.strip_suffix(*unit))
         .unwrap_or(name);
     name.replace('_', " ")
-}
-
-fn capital(text: &str) -> String {
-    let mut text = text.to_owned();
-    if let Some(first) = text.get_mut(..1) {
-        first.make_ascii_uppercase();
-    }
-    text
 }

@@ -33,6 +33,14 @@ pub(crate) fn percent(share: f64) -> String {
     in_unit(share, "ratio")
 }
 
+pub(crate) fn capital(text: &str) -> String {
+    let mut text = text.to_owned();
+    if let Some(first) = text.get_mut(..1) {
+        first.make_ascii_uppercase();
+    }
+    text
+}
+
 /// Puts thin spaces between thousands, and keeps the unit on the line of its number.
 fn set(amount: &Amount) -> String {
     let (sign, digits) = match amount.digits.strip_prefix('-') {

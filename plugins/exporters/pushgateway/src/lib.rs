@@ -105,16 +105,11 @@ impl Pushgateway {
             .take(1_000)
             .map(|c| if c.is_control() { ' ' } else { c })
             .collect();
-        let message = match said.trim() {
-            "" => format!(
-                "the Pushgateway answered {} to {} {}",
-                receipt.status, delivery.method, self.path
-            ),
-            said => format!(
-                "the Pushgateway answered {} to {} {}: {said}",
-                receipt.status, delivery.method, self.path
-            ),
-        };
+        let (status, method, path) = (receipt.status, &delivery.method, &self.path);
+        let mut message = format!("the Pushgateway answered {status} to {method} {path}");
+        if !said.trim().is_empty() {
+            message = format!("{message}: {}", said.trim());
+        }
         Err(Failure::new("refused", message).hint("status", receipt.status.to_string()))
     }
 }

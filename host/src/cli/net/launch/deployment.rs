@@ -1,6 +1,7 @@
 //! From flags and a measurement to what is deployed.
 
 use anyhow::{anyhow, bail};
+use clap::ValueEnum as _;
 use kperf_cluster::RunId;
 use kperf_network::{Address, Placement, WorkerInfo};
 use kperf_pods::network::{
@@ -8,7 +9,7 @@ use kperf_pods::network::{
 };
 use serde_json::{Value, json};
 
-use super::{LaunchArgs, PullPolicy};
+use super::LaunchArgs;
 use crate::{
     cli::config::each,
     network::{Measurement, Prepared},
@@ -60,11 +61,9 @@ pub(super) fn spec(
     let found = plugins::find(&measurement.benchmark).or_exit(Exit::Plugin)?;
     let on_one_node = measurement.pairs.placements.contains(&Placement::SameNode);
     let tolerations = each(&of.tolerations, toleration)?;
-    let pull_policy = of.image_pull_policy.map(|policy| match policy {
-        PullPolicy::Always => "Always",
-        PullPolicy::IfNotPresent => "IfNotPresent",
-        PullPolicy::Never => "Never",
-    });
+    let pull_policy = of
+        .image_pull_policy
+        .and_then(|policy| policy.to_possible_value());
     Ok(LaunchSpec {
         namespace: of
             .namespace
@@ -79,7 +78,8 @@ pub(super) fn spec(
             .clone()
             .unwrap_or_else(|| of.worker_image.clone()),
         worker_image: of.worker_image.clone(),
-        image_pull_policy: pull_policy.unwrap_or_default().to_owned(),
+        image_pull_policy: pull_policy
+            .map_or_else(String::new, |policy| policy.get_name().to_owned()),
         config: measurement.to_text(),
         nodes: Vec::new(),
         workers_per_node: of

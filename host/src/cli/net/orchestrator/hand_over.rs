@@ -10,7 +10,7 @@ use kperf_text::flag;
 use crate::{
     network::ProgressPublisher,
     process::{
-        exit::{Exit, Failed, OrExit as _},
+        exit::{Exit, Failed, OrExit as _, bail_usage},
         waiter::Waiter,
     },
 };
@@ -18,11 +18,10 @@ use crate::{
 /// Hands over progress from now on.
 pub(super) fn begin(place: &Place, waiter: &Waiter) -> Result<ProgressPublisher, Failed> {
     let Place::Cluster { namespace, group } = place else {
-        return Err(anyhow!(
+        bail_usage!(
             "{}: --results FILE writes the results into a file",
             flag("--results-to", place)
-        ))
-        .or_exit(Exit::Usage);
+        );
     };
     let store = waiter.wait(store(namespace, group)).or_exit(Exit::Target)?;
     let _within = waiter.enter();

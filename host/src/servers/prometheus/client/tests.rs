@@ -74,6 +74,6 @@ fn access_is_checked_and_keeps_its_secrets() {
 
 #[test]
 fn expressions_survive_the_form() {
-    let form = encoded(&[("query", "a{b=\"c+d\"} > 1 and x&y".to_owned())]);
+    let form = form_encoded(&[("query", "a{b=\"c+d\"} > 1 and x&y".to_owned())]);
     assert_eq!(form, "query=a%7Bb%3D%22c%2Bd%22%7D%20%3E%201%20and%20x%26y");
 }
