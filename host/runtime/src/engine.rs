@@ -60,8 +60,8 @@ mod tests {
 
     #[test]
     fn deadlines_round_up_and_never_end_early() {
-        assert_eq!(epochs(Duration::from_millis(250)), 26);
-        assert_eq!(epochs(Duration::from_millis(251)), 27);
+        assert_eq!(epochs(Duration::from_millis(250)), 6);
+        assert_eq!(epochs(Duration::from_millis(251)), 7);
         assert_eq!(epochs(Duration::ZERO), 1);
     }
 }

@@ -25,7 +25,6 @@ use crate::{
     error::{Phase, PluginError},
     failure::Failure,
     guest::Guest,
-    limits::Limits,
     plugin::Plugin,
     template,
     v0_1::{
@@ -267,13 +266,12 @@ fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
 /// processor while its plugin does nothing wrong. The first look at a call is made once `limit` has passed.
 fn limit_processor_time(store: &mut Store<Guest>, limit: Duration) {
     let mut first_look = (0, Duration::ZERO);
-    let most = limit.saturating_sub(Limits::EPOCH);
     store.epoch_deadline_callback(move |store| {
         let call = store.data().calls;
         let used = thread_processor_time();
         if first_look.0 != call {
             first_look = (call, used);
-        } else if used.saturating_sub(first_look.1) >= most {
+        } else if used.saturating_sub(first_look.1) >= limit {
             return Err(Trap::Interrupt.into());
         }
         Ok(UpdateDeadline::Continue(epochs(limit)))

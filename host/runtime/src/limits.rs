@@ -64,7 +64,8 @@ pub struct Limits {
 }
 
 impl Limits {
-    pub const EPOCH: Duration = Duration::from_millis(10);
+    /// A thread wakes once in each. With a shorter one, these wake-ups would be much of the CPU time of a slow load.
+    pub const EPOCH: Duration = Duration::from_millis(50);
 }
 
 impl Default for Limits {
