@@ -130,7 +130,8 @@ pub struct EngineArgs {
     #[arg(long, value_name = "TIME", default_value = "100us", value_parser = duration)]
     pub tick: Duration,
     /// Longest wait for answers to pile up before they are read, 0 = off. Only with the kernel's time stamps, up to an
-    /// eighth of what fast answers take, and never past a send that is due.
+    /// eighth of what fast answers take, and never past a send that is due. Unless it is 0, an answer that is alone on its
+    /// connection may be read up to 5 ms after it came; its time is that of the kernel.
     #[arg(long, value_name = "TIME", default_value = "200us", value_parser = duration)]
     pub pile_up: Duration,
     /// Stamp answers when they are read, not when the kernel received them. On macOS this is always so.
