@@ -23,6 +23,8 @@ use crate::{
 
 /// Pause between two checks of a group.
 const POLL: Duration = Duration::from_millis(500);
+/// A check lists an object of each runner, on the server that is being measured. So large groups are checked less often.
+const POLL_PER_RUNNER: Duration = Duration::from_millis(5);
 /// Pause between two reads of events, while a Job has no pods.
 const EVENTS: Duration = Duration::from_secs(5);
 /// So long after the start no runner can still join, even if its clock is wrong.
@@ -80,9 +82,10 @@ pub async fn finished(
                 last: format!("{progress}{between}{problem}"),
             });
         }
+        let next = Instant::now() + POLL.max(POLL_PER_RUNNER * count);
         tokio::select! {
             () = stop.stopped() => {}
-            () = tokio::time::sleep(POLL) => {}
+            () = tokio::time::sleep_until(deadline.map_or(next, |deadline| deadline.min(next))) => {}
         }
     }
     Err(LaunchError::Stopped)
