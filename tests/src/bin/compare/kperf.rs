@@ -6,16 +6,16 @@ use anyhow::{Context as _, bail};
 use kperf_control_plane::{Client, ControlPlane, Options};
 use serde_json::json;
 
-use crate::measure::{median, run, words};
+use crate::measure::{in_turns, print_costs, run};
 
-struct Case {
-    name: &'static str,
+pub(crate) struct Case {
+    pub(crate) name: &'static str,
     request: &'static str,
     rate: u32,
-    requests: u32,
+    requests: u64,
 }
 
-const CASES: [Case; 3] = [
+pub(crate) const CASES: [Case; 3] = [
     Case {
         name: "small gets",
         request: "staleGet: {version: v1, resource: configmaps, namespace: measured, name: cm-0}",
@@ -38,7 +38,57 @@ const CASES: [Case; 3] = [
 /// ConfigMaps of the long list, and the bytes of each.
 const OBJECTS: (u32, usize) = (1000, 3200);
 
-pub(crate) fn kperf(ours: &Path, theirs: &Path, rounds: usize) -> anyhow::Result<()> {
+impl Case {
+    /// Writes the profile into `folder`, and returns the command that runs it; kperf and kperf-host take the same.
+    pub(crate) fn command(
+        &self,
+        program: &Path,
+        plane: &ControlPlane,
+        folder: &Path,
+    ) -> anyhow::Result<Vec<String>> {
+        let Self {
+            rate,
+            requests,
+            request,
+            ..
+        } = self;
+        let profile = folder.join("profile.yaml");
+        fs::write(
+            &profile,
+            format!(
+                "version: 1\ndescription: compared\nspecs:\n- {{rate: {rate}, total: {requests}, conns: 10, client: 10, \
+                 contentType: json, requests: [{{shares: 1, {request}}}]}}\n"
+            ),
+        )?;
+        Ok(vec![
+            program.display().to_string(),
+            "runner".to_owned(),
+            "run".to_owned(),
+            format!("--config={}", profile.display()),
+            format!("--kubeconfig={}", plane.kubeconfig().display()),
+            format!("--result={}", folder.join("result.json").display()),
+        ])
+    }
+}
+
+/// An API server with the objects that the cases ask for. Each of `ours` has compiled its plugins.
+pub(crate) fn api_server(ours: &[(&str, &Path)]) -> anyhow::Result<ControlPlane> {
+    let plane = ControlPlane::start(Options::api_server())?;
+    fill(plane.client()?)?;
+    let folder = tempfile::tempdir()?;
+    for (_, program) in ours {
+        for case in CASES {
+            let once = Case {
+                requests: 1,
+                ..case
+            };
+            run(&once.command(program, &plane, folder.path())?)?;
+        }
+    }
+    Ok(plane)
+}
+
+pub(crate) fn kperf(ours: &[(&str, &Path)], theirs: &Path, rounds: usize) -> anyhow::Result<()> {
     let version = Command::new("go")
         .args(["version", "-m"])
         .arg(theirs)
@@ -50,68 +100,18 @@ pub(crate) fn kperf(ours: &Path, theirs: &Path, rounds: usize) -> anyhow::Result
         .find(|line| line.contains("\tmod\t") || line.contains("vcs.revision"));
     println!("kperf: {}", version.unwrap_or("of no known version").trim());
 
-    let plane = ControlPlane::start(Options::api_server())?;
-    fill(plane.client()?)?;
-    let kubeconfig = plane.kubeconfig();
-    let kubeconfig = kubeconfig.to_str().context("a path that is text")?;
+    let plane = api_server(ours)?;
     let folder = tempfile::tempdir()?;
-    let profile = folder.path().join("profile.yaml");
     println!(
-        "server kube-apiserver, clients in turns on core 1, {rounds} rounds, median CPU per request in us (user + system)"
-    );
-    println!(
-        "{:<20} {:>12} {:>12} {:>10} {:>12} {:>12}",
-        "case", "kperf-host", "kperf", "x ours", "ours/s", "kperf/s"
+        "server kube-apiserver, clients in turns on core 1, {rounds} rounds, median CPU (user + system)"
     );
     for case in &CASES {
-        let Case {
-            rate,
-            requests,
-            request,
-            ..
-        } = case;
-        fs::write(
-            &profile,
-            format!(
-                "version: 1\ndescription: compared\nspecs:\n- {{rate: {rate}, total: {requests}, conns: 10, client: 10, \
-                 contentType: json, requests: [{{shares: 1, {request}}}]}}\n"
-            ),
-        )?;
-        let profile = profile.to_str().context("a path that is text")?;
-        let command = |program: &Path| {
-            let program = program.to_str().unwrap_or_default();
-            let result = folder.path().join("result.json");
-            let result = result.to_str().unwrap_or_default();
-            words(&[
-                program,
-                "runner",
-                "run",
-                "--config",
-                profile,
-                "--kubeconfig",
-                kubeconfig,
-                "--result",
-                result,
-            ])
-        };
-        let (mut costs, mut rates) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-        for _ in 0..rounds {
-            for (which, program) in [ours, theirs].into_iter().enumerate() {
-                let used = run(&command(program))?;
-                let cpu = (used.user + used.system).as_secs_f64();
-                if let (Some(costs), Some(rates)) = (costs.get_mut(which), rates.get_mut(which)) {
-                    costs.push(cpu / f64::from(*requests) * 1e6);
-                    rates.push(f64::from(*requests) / used.wall.as_secs_f64());
-                }
-            }
+        let mut clients = Vec::new();
+        for (name, program) in [("kperf", theirs)].iter().chain(ours) {
+            clients.push((*name, case.command(program, &plane, folder.path())?));
         }
-        let [ours, theirs] = costs.map(median);
-        let [our_rate, their_rate] = rates.map(median);
-        println!(
-            "{:<20} {ours:>12.1} {theirs:>12.1} {:>10.2} {our_rate:>12.0} {their_rate:>12.0}",
-            case.name,
-            theirs / ours,
-        );
+        let runs = in_turns(&clients, rounds)?;
+        print_costs(case.name, &clients, &runs, case.requests);
     }
     Ok(())
 }

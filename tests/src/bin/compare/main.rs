@@ -1,20 +1,8 @@
-//! What a request costs the load client, beside h2load and oha, in turns against the same server.
+//! Measures kperf-host beside its peers, and beside an earlier build of itself. `compare --help` lists the questions.
 //!
-//! Question it answers: how much CPU (user + system) does kperf-host spend per request, with a plugin and
-//! both histograms on, as a ratio to its peers in the same run? Wall time is not compared: client and server
-//! share two cores here. The server is nginx, one process on core 0; clients run one after the other on
-//! core 1, several rounds, medians.
+//!     cargo build --release --workspace && target/release/compare cost
 //!
-//!     cargo build --release && cargo run --release -p kperf-tests --bin compare -- cost
-//!
-//! `memory` samples the resident memory of a run at full speed, and of one with thousands of URLs; `start` times a run of one request;
-//! `pile-up` prints percentiles with pile-up on and off, and with and without kernel stamps, at a fixed rate;
-//! `track` takes CPU and memory of a benchmark that follows objects of the simulator;
-//! `kperf` runs one profile with kperf and with kperf-host against a real API server;
-//! `watch` runs a workload file with `kubectl` watching the same pods, and says how far the two readings differ;
-//! `verdicts` says how often `kperf-host compare` is wrong about servers that are equal, or 5 % slower;
-//! `search` says how near `kperf-host search` comes to a capacity that is known, also beside bursts of other work;
-//! `profile` says where the cycles go (needs `perf`).
+//! Costs are CPU time (user + system). Wall time is not compared, as client and server share the machine.
 
 #![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
 
@@ -28,6 +16,8 @@ mod kperf;
 mod measure;
 mod memory;
 mod profile;
+mod runners;
+mod scale;
 mod search;
 mod server;
 mod steady;
@@ -42,6 +32,9 @@ struct Arguments {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
+    /// An earlier build, which `cost` and `kperf` run in turns with it.
+    #[arg(long)]
+    before: Option<PathBuf>,
     #[command(subcommand)]
     question: Question,
 }
@@ -128,6 +121,20 @@ enum Question {
     Profile {
         #[arg(long, default_value_t = 200_000)]
         requests: u64,
+        /// Also against a real API server.
+        #[arg(long)]
+        real: bool,
+    },
+    /// CPU and memory at 1, 10 and 100 times the size, for each kind of work that can grow.
+    Scale {
+        /// Only the work with this word in its name.
+        #[arg(default_value = "")]
+        only: String,
+    },
+    /// What runner groups cost a real API server and the launcher. The runners are simulated.
+    Runners {
+        #[arg(default_values_t = [10, 100, 1000])]
+        counts: Vec<u32>,
     },
 }
 
@@ -139,14 +146,28 @@ fn main() -> anyhow::Result<()> {
             arguments.kperf.display()
         )
     })?;
-    // Some have a server of their own.
-    let server = match &arguments.question {
-        Question::Track { objects, rounds } => return track::track(&kperf, *objects, *rounds),
-        Question::Kperf { program, rounds } => return kperf::kperf(&kperf, program, *rounds),
-        Question::Watch { file, more } => return watch::watch(&kperf, file, more),
-        Question::Verdicts { runs, comparisons } => {
-            return verdicts::verdicts(&kperf, *runs, *comparisons);
+    let before = arguments
+        .before
+        .as_deref()
+        .map(|path| ("kperf-host before", path));
+    let ours = Vec::from_iter(before.into_iter().chain([("kperf-host", kperf.as_path())]));
+    match arguments.question {
+        Question::Cost { requests, rounds } => {
+            cost::cost(&ours, &Server::start()?, requests, rounds)
         }
+        Question::Memory { seconds, urls } => {
+            memory::memory(&kperf, &Server::start()?, seconds, urls)
+        }
+        Question::Start { rounds } => steady::start(&kperf, &Server::start()?, rounds),
+        Question::PileUp {
+            rate,
+            seconds,
+            rounds,
+        } => steady::pile_up(&kperf, &Server::start()?, rate, seconds, rounds),
+        Question::Track { objects, rounds } => track::track(&kperf, objects, rounds),
+        Question::Kperf { program, rounds } => kperf::kperf(&ours, &program, rounds),
+        Question::Watch { file, more } => watch::watch(&kperf, &file, &more),
+        Question::Verdicts { runs, comparisons } => verdicts::verdicts(&kperf, runs, comparisons),
         Question::Search {
             capacity,
             noise,
@@ -154,28 +175,16 @@ fn main() -> anyhow::Result<()> {
             runs,
         } => {
             let server = search::Server {
-                capacity: *capacity,
-                noise: *noise,
-                busy: *busy,
+                capacity,
+                noise,
+                busy,
             };
-            return search::search(&kperf, &server, *runs);
+            search::search(&kperf, &server, runs)
         }
-        _ => Server::start()?,
-    };
-    match arguments.question {
-        Question::Cost { requests, rounds } => cost::cost(&kperf, &server, requests, rounds),
-        Question::Memory { seconds, urls } => memory::memory(&kperf, &server, seconds, urls),
-        Question::Start { rounds } => steady::start(&kperf, &server, rounds),
-        Question::PileUp {
-            rate,
-            seconds,
-            rounds,
-        } => steady::pile_up(&kperf, &server, rate, seconds, rounds),
-        Question::Profile { requests } => profile::profile(&kperf, &server, requests),
-        Question::Track { .. }
-        | Question::Kperf { .. }
-        | Question::Search { .. }
-        | Question::Watch { .. }
-        | Question::Verdicts { .. } => Ok(()),
+        Question::Profile { requests, real } => {
+            profile::profile(&kperf, &Server::start()?, requests, real)
+        }
+        Question::Scale { only } => scale::scale(&kperf, &Server::start()?, &only),
+        Question::Runners { counts } => runners::runners(&kperf, &counts),
     }
 }

@@ -1,27 +1,50 @@
-//! Runs a client on a core of its own and takes what it used.
+//! Runs a program and takes what it used.
 
 use std::{
+    fmt,
     process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
-use anyhow::bail;
-use nix::sys::resource::{UsageWho, getrusage};
+use anyhow::{Context as _, bail};
+use kperf_tests::memory::peak_kib;
+use nix::sys::{
+    resource::{UsageWho, getrusage},
+    time::TimeValLike as _,
+};
 
-/// What a process used.
+/// A program that takes longer is ended.
+const LONGEST: Duration = Duration::from_secs(600);
+
 pub(crate) struct Used {
     pub(crate) user: Duration,
     pub(crate) system: Duration,
     pub(crate) wall: Duration,
 }
 
-/// Runs a client on core 1 and takes its CPU from the wait status: nothing else is reaped meanwhile.
+impl Used {
+    pub(crate) fn cpu_seconds(&self) -> f64 {
+        (self.user + self.system).as_secs_f64()
+    }
+
+    /// What the child processes used that ended during `work`.
+    fn during<T>(work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
+        let (before, started) = (getrusage(UsageWho::RUSAGE_CHILDREN)?, Instant::now());
+        let result = work()?;
+        let (wall, after) = (started.elapsed(), getrusage(UsageWho::RUSAGE_CHILDREN)?);
+        let [user, system] = [
+            after.user_time() - before.user_time(),
+            after.system_time() - before.system_time(),
+        ]
+        .map(|time| Duration::from_micros(time.num_microseconds().unsigned_abs()));
+        Ok((Self { user, system, wall }, result))
+    }
+}
+
+/// Runs a client on core 1.
 pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
-    let before = getrusage(UsageWho::RUSAGE_CHILDREN)?;
-    let started = Instant::now();
-    let output = pinned(1, command.to_vec()).stdin(Stdio::null()).output()?;
-    let wall = started.elapsed();
-    let after = getrusage(UsageWho::RUSAGE_CHILDREN)?;
+    let mut client = pinned(1, command.to_vec());
+    let (used, output) = Used::during(|| Ok(client.stdin(Stdio::null()).output()?))?;
     if !output.status.success() {
         bail!(
             "{} ended with {}:\n{}{}",
@@ -31,22 +54,105 @@ pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
             String::from_utf8_lossy(&output.stderr)
         );
     }
-    let delta = |after: nix::sys::time::TimeVal, before: nix::sys::time::TimeVal| {
-        let micros =
-            (after.tv_sec() - before.tv_sec()) * 1_000_000 + (after.tv_usec() - before.tv_usec());
-        Duration::from_micros(u64::try_from(micros).unwrap_or(0))
-    };
-    Ok(Used {
-        user: delta(after.user_time(), before.user_time()),
-        system: delta(after.system_time(), before.system_time()),
-        wall,
+    Ok(used)
+}
+
+/// Runs each client `rounds` times, in turns, so that a busy moment of the machine hits all alike.
+pub(crate) fn in_turns(
+    clients: &[(&str, Vec<String>)],
+    rounds: usize,
+) -> anyhow::Result<Vec<Vec<Used>>> {
+    let mut runs: Vec<Vec<Used>> = clients.iter().map(|_| Vec::new()).collect();
+    for _ in 0..rounds {
+        for ((name, command), runs) in clients.iter().zip(&mut runs) {
+            runs.push(run(command).with_context(|| (*name).to_owned())?);
+        }
+    }
+    Ok(runs)
+}
+
+/// Prints the CPU per request of each client, and its ratio to that of the first.
+pub(crate) fn print_costs(
+    case: &str,
+    clients: &[(&str, Vec<String>)],
+    runs: &[Vec<Used>],
+    requests: u64,
+) {
+    println!(
+        "{case:<24} {:>26} {:>8} {:>8} {:>12}",
+        "us/request (least-most)", "user", "ratio", "requests/s"
+    );
+    let us = 1e6 / requests as f64;
+    let mut first = None;
+    for ((name, _), runs) in clients.iter().zip(runs) {
+        let of = |part: fn(&Used) -> f64| runs.iter().map(move |used| part(used) * us).collect();
+        let cpu = Spread::of(of(Used::cpu_seconds));
+        println!(
+            "  {name:<22} {:>26} {:>8.2} {:>8.3} {:>12.0}",
+            cpu.to_string(),
+            median(of(|used| used.user.as_secs_f64())),
+            cpu.median / *first.get_or_insert(cpu.median),
+            1e6 / median(of(|used| used.wall.as_secs_f64())),
+        );
+    }
+}
+
+/// Runs a program to its end, and returns the most memory that it had, in KiB. `look` is called with its process
+/// meanwhile.
+pub(crate) fn follow(
+    command: &mut Command,
+    mut look: impl FnMut(u32),
+) -> anyhow::Result<(Used, u64)> {
+    let said = tempfile::NamedTempFile::new()?;
+    command.stdout(Stdio::null()).stderr(said.reopen()?);
+    Used::during(|| {
+        let (mut child, started, mut peak) = (command.spawn()?, Instant::now(), 0);
+        let status = loop {
+            peak = peak_kib(child.id()).unwrap_or(peak);
+            if let Some(status) = child.try_wait()? {
+                break status;
+            }
+            if started.elapsed() > LONGEST {
+                child.kill()?;
+            }
+            look(child.id());
+            std::thread::sleep(Duration::from_millis(5));
+        };
+        if !status.success() {
+            let said = std::fs::read_to_string(said.path())?;
+            bail!("{command:?} ended with {status}:\n{said}");
+        }
+        Ok(peak)
     })
 }
 
+/// `taskset` replaces itself by the command, so the process is that of the command.
 pub(crate) fn pinned(core: u32, command: Vec<String>) -> Command {
     let mut pinned = Command::new("taskset");
     pinned.args(["-c", &core.to_string()]).args(command);
     pinned
+}
+
+struct Spread {
+    least: f64,
+    median: f64,
+    most: f64,
+}
+
+impl Spread {
+    fn of(values: Vec<f64>) -> Self {
+        Self {
+            least: values.iter().copied().fold(f64::NAN, f64::min),
+            most: values.iter().copied().fold(f64::NAN, f64::max),
+            median: median(values),
+        }
+    }
+}
+
+impl fmt::Display for Spread {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:.2} ({:.2}-{:.2})", self.median, self.least, self.most)
+    }
 }
 
 pub(crate) fn median(mut values: Vec<f64>) -> f64 {

@@ -1,11 +1,12 @@
 //! Where the cycles of the client go, by part.
 
-use std::{collections::BTreeMap, path::Path, process::Stdio};
+use std::{collections::BTreeMap, path::Path, process::Command};
 
 use anyhow::{Context as _, bail};
 
 use crate::{
-    measure::{on_path, pinned, words},
+    cost, kperf,
+    measure::{on_path, run, words},
     server::Server,
 };
 
@@ -15,72 +16,80 @@ const PARTS: [(&str, &[&str]); 6] = [
     ("histograms", &["hdrhistogram"]),
     ("TLS", &["tokio_rustls", "rustls", "ring"]),
     ("tokio", &["tokio", "mio"]),
-    ("plugin and its runtime", &["kperf_runtime", "wasmtime"]),
+    (PLUGIN, &["kperf_runtime", "wasmtime"]),
     ("allocator", &["mi"]),
 ];
+const PLUGIN: &str = "plugin and its runtime";
 
-pub(crate) fn profile(kperf: &Path, server: &Server, requests: u64) -> anyhow::Result<()> {
+/// Profiles the cases of `cost`, and with `real` those of `kperf`, too.
+pub(crate) fn profile(
+    kperf: &Path,
+    server: &Server,
+    requests: u64,
+    real: bool,
+) -> anyhow::Result<()> {
     if !on_path("perf") {
         bail!("perf is not installed; install the package linux-perf");
     }
-    let file = server.dir.path().join("perf.data").display().to_string();
-    let total = format!("--total={requests}");
-    for (name, clients) in [("10 x 10", "--client=100"), ("10 x 1", "--client=10")] {
-        let mut command = words(&["perf", "record", "-q", "-F", "1999", "-o", &file, "--"]);
-        let run = [total.as_str(), clients, "--conns=10", "--shards=1"];
-        command.extend(server.kperf(kperf, "small", &run));
-        let status = pinned(1, command)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .status()?;
-        if !status.success() {
-            bail!("perf record ended with {status}");
-        }
-        let report = pinned(
-            1,
-            words(&[
-                "perf",
-                "report",
-                "-i",
-                &file,
-                "--stdio",
-                "-g",
-                "none",
-                "-F",
-                "overhead,dso,sym",
-            ]),
-        )
-        .stderr(Stdio::null())
-        .output()?;
-        let mut parts: Vec<(&str, f64)> = sum(&String::from_utf8_lossy(&report.stdout))?
-            .into_iter()
-            .collect();
-        parts.sort_by(|a, b| b.1.total_cmp(&a.1));
-        println!("small, {name}: share of samples");
-        for (part, share) in parts {
-            println!("  {share:>5.1} %  {part}");
+    let folder = server.dir.path();
+    // The first run compiles the plugin.
+    run(&server.kperf(kperf, "small", &["--total=1"]))?;
+    for case in cost::cases(requests) {
+        print_parts(case.name, case.command(kperf, server), folder)?;
+    }
+    if real {
+        let plane = kperf::api_server(&[("kperf-host", kperf)])?;
+        for case in kperf::CASES {
+            print_parts(case.name, case.command(kperf, &plane, folder)?, folder)?;
         }
     }
     Ok(())
 }
 
-/// Adds up the lines `12.3%  DSO  [k] symbol`.
+fn print_parts(case: &str, client: Vec<String>, folder: &Path) -> anyhow::Result<()> {
+    let file = folder.join("perf.data").display().to_string();
+    let record = words(&["perf", "record", "-q", "-F", "4999", "-o", &file, "--"]);
+    run(&[record, client].concat())?;
+    let report = Command::new("perf")
+        .args([
+            "report",
+            "-i",
+            &file,
+            "--stdio",
+            "-F",
+            "period,comm,dso,sym",
+        ])
+        .output()?;
+    let mut parts = Vec::from_iter(sum(&String::from_utf8_lossy(&report.stdout))?);
+    parts.sort_by(|a, b| b.1.total_cmp(&a.1));
+    let all: f64 = parts.iter().map(|(_, samples)| samples).sum();
+    println!("{case}: share of samples");
+    for (part, samples) in parts {
+        println!("  {:>5.1} %  {part}", samples / all * 100.0);
+    }
+    Ok(())
+}
+
+/// Adds up the lines `SAMPLES THREAD DSO [k] symbol`.
 fn sum(report: &str) -> anyhow::Result<BTreeMap<&'static str, f64>> {
-    let mut parts = BTreeMap::new();
-    for line in report.lines() {
-        let mut words = line.split_whitespace();
-        let Some(share) = words.next().and_then(|word| word.strip_suffix('%')) else {
+    // The plugin's share is shown even if no sample fell on it.
+    let mut parts = BTreeMap::from([(PLUGIN, 0.0)]);
+    for line in report.lines().filter(|line| !line.starts_with('#')) {
+        let words: Vec<&str> = line.split_whitespace().collect();
+        let [samples, thread, object, symbol @ ..] = words.as_slice() else {
             continue;
         };
-        let share: f64 = share
+        let samples: f64 = samples
             .parse()
             .with_context(|| format!("not a line of perf: {line:?}"))?;
-        let object = words.next().unwrap_or_default();
-        let symbol = words.skip(1).collect::<Vec<_>>().join(" ");
-        *parts.entry(part(object, &symbol)).or_insert(0.0) += share;
+        let part = if thread.starts_with("kperf-shard") {
+            part(object, &symbol.join(" "))
+        } else {
+            "other threads (start, report)"
+        };
+        *parts.entry(part).or_insert(0.0) += samples;
     }
-    if parts.is_empty() {
+    if parts.len() == 1 {
         bail!("perf reported nothing");
     }
     Ok(parts)
@@ -89,6 +98,10 @@ fn sum(report: &str) -> anyhow::Result<BTreeMap<&'static str, f64>> {
 fn part(object: &str, symbol: &str) -> &'static str {
     if object.starts_with("[kernel") {
         return "kernel";
+    }
+    // A plugin's code is in memory without a file, or mapped from the cache of compiled plugins.
+    if object == "[JIT]" || object.contains("cwasm") {
+        return PLUGIN;
     }
     if object.starts_with("libc") || object == "[vdso]" {
         return "libc (copies, clocks, system calls)";

@@ -91,6 +91,10 @@ impl Server {
         format!("https://127.0.0.1:{}", self.port)
     }
 
+    pub(crate) fn url_of(&self, object: &str) -> String {
+        format!("{}/api/v1/namespaces/bench/configmaps/{object}", self.url())
+    }
+
     /// A run of ours against one of its objects.
     pub(crate) fn kperf(&self, kperf: &Path, object: &str, more: &[&str]) -> Vec<String> {
         let mut arguments = vec![

@@ -5,21 +5,13 @@
 //! creates and deletes as many objects with the same bodies of which nobody makes anything (ConfigMaps). Memory is the
 //! growth of the peak from few objects to all of them: with the bodies on their way and the report, which names each.
 
-use std::{
-    path::Path,
-    process::Stdio,
-    time::{Duration, Instant},
-};
+use std::{path::Path, process::Command, time::Duration};
 
-use anyhow::{Context as _, bail};
-use kperf_tests::{Kperf, SimServer, memory::peak_kib};
-use nix::sys::{
-    resource::{Usage, UsageWho, getrusage},
-    time::TimeVal,
-};
+use anyhow::Context as _;
+use kperf_tests::{Kperf, SimServer};
 use serde_json::Value;
 
-use crate::measure::median;
+use crate::measure::{follow, median};
 
 const FEW: u64 = 100;
 const BAR_US_PER_EVENT: f64 = 10.0;
@@ -34,7 +26,7 @@ struct Used {
 
 pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result<()> {
     let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
-    let sim = kperf.sim(&["--objects", "nodes=100,pods=0,kubevirt=true"]);
+    let sim = simulator(&kperf);
     // The first run compiles the plugin.
     run(&kperf, &sim, "VirtualMachineInstance", FEW)?;
     let (mut whole, mut further, mut bytes) = (Vec::new(), Vec::new(), Vec::new());
@@ -66,7 +58,17 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
     Ok(())
 }
 
-fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Result<Used> {
+pub(crate) fn simulator(kperf: &Kperf) -> SimServer {
+    kperf.sim(&["--objects", "nodes=100,pods=0,kubevirt=true"])
+}
+
+/// The command that creates, follows and deletes so many objects.
+pub(crate) fn command(
+    kperf: &Kperf,
+    sim: &SimServer,
+    kind: &str,
+    objects: u64,
+) -> anyhow::Result<Command> {
     let config = kperf.density(|text| {
         text.replace("waitWhenFinished: 30s", "waitWhenFinished: 0")
             .replace("replicas: 100", &format!("replicas: {objects}"))
@@ -86,30 +88,12 @@ fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Resu
     );
     let config = config.to_str().context("a path that is text")?;
     let mut command = kperf.command(&["run", "--plugin", "kubevirt_density", "--config", config]);
-    command
-        .args(["--kubeconfig", sim.kubeconfig(), "--output", "json=r.json"])
-        .stdout(Stdio::null())
-        .stderr(Stdio::null());
-    let before = getrusage(UsageWho::RUSAGE_CHILDREN)?;
-    let end = Instant::now() + Duration::from_secs(300);
-    let mut child = command.spawn()?;
-    let mut peak = 0;
-    let status = loop {
-        peak = peak_kib(child.id()).unwrap_or(peak);
-        if let Some(status) = child.try_wait()? {
-            break status;
-        }
-        if Instant::now() > end {
-            child.kill()?;
-            child.wait()?;
-            bail!("{objects} objects of kind {kind} took more than five minutes");
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    };
-    let after = getrusage(UsageWho::RUSAGE_CHILDREN)?;
-    if !status.success() {
-        bail!("a run with {objects} objects of kind {kind} ended with {status}");
-    }
+    command.args(["--kubeconfig", sim.kubeconfig(), "--output", "json=r.json"]);
+    Ok(command)
+}
+
+fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Result<Used> {
+    let (used, peak_kib) = follow(&mut command(kperf, sim, kind, objects)?, |_| {})?;
     let report = kperf.json("r.json");
     let metrics = report["metrics"].as_array().into_iter().flatten();
     let events = metrics
@@ -117,16 +101,8 @@ fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Resu
         .find_map(|metric: &Value| metric["value"].as_f64())
         .context("no count of events in the report")?;
     Ok(Used {
-        cpu: cpu(&after).saturating_sub(cpu(&before)),
-        peak_kib: peak,
+        cpu: used.user + used.system,
+        peak_kib,
         events,
     })
-}
-
-fn cpu(usage: &Usage) -> Duration {
-    let of = |time: TimeVal| {
-        let micros = time.tv_sec() * 1_000_000 + time.tv_usec();
-        Duration::from_micros(u64::try_from(micros).unwrap_or(0))
-    };
-    of(usage.user_time()) + of(usage.system_time())
 }

@@ -1,0 +1,213 @@
+//! What a runner group costs a real API server and the launcher.
+//!
+//! The launcher is the program itself: `rg run`, then `rg result`. The runners are tasks of this process, as a machine has
+//! no room for a thousand pods. Each has a connection of its own, meets the others and delivers a report with the code of
+//! real runners, and sends no load.
+
+use std::{
+    path::{Path, PathBuf},
+    thread,
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+};
+
+use anyhow::{Context as _, anyhow};
+use kperf_cluster::{TargetSource, api::Cluster, resolve};
+use kperf_control_plane::{ControlPlane, Options};
+use kperf_load::Stop;
+use kperf_pods::{
+    ClusterStore, Mail, MailState, Store,
+    group::{NAMESPACE, Plan, find, meet},
+};
+use kperf_tests::Kperf;
+use tokio::{runtime::Runtime, sync::watch, task::JoinSet, time::sleep};
+
+use crate::measure::follow;
+
+/// The Job controller creates 20 pods a second.
+const NEXT_POD: Duration = Duration::from_millis(50);
+/// The time between the start and the reports.
+const LOAD: Duration = Duration::from_secs(10);
+const PROFILE: &str = "{version: 1, specs: [{total: 10000, conns: 2, client: 10, requests: [\
+    {shares: 8, staleGet: {version: v1, resource: nodes, name: node-1}}, \
+    {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-2}}, \
+    {shares: 1, staleList: {version: v1, resource: namespaces}}]}]}";
+
+/// Reports as large runner groups write them: that of one real run, under the name of each runner.
+pub(crate) struct Reports {
+    text: String,
+    run_id: String,
+}
+
+impl Reports {
+    pub(crate) fn new(kperf: &Kperf) -> Self {
+        kperf.write("profile.yaml", PROFILE);
+        let run = "run profile.yaml --sim --server-metrics=off --output=json=one.json --output-set=json.compact=true \
+                   --output-set=json.derivedHistograms=false --output-set=json.intervals=false";
+        let ran = kperf.run(&Vec::from_iter(run.split(' '))).expect(0);
+        Self {
+            text: kperf.json("one.json").to_string(),
+            run_id: ran.run_id(),
+        }
+    }
+
+    pub(crate) fn of(&self, runner: u64) -> String {
+        let run_id = format!("{}-{runner}", self.run_id);
+        self.text.replace(&self.run_id, &run_id)
+    }
+}
+
+pub(crate) fn runners(program: &Path, counts: &[u32]) -> anyhow::Result<()> {
+    let kperf = Kperf::new(program.to_str().context("a path that is text")?);
+    let reports = Reports::new(&kperf);
+    for &count in counts {
+        println!("{count} runners");
+        group(&kperf, &reports, count)?;
+    }
+    Ok(())
+}
+
+fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
+    let plane = ControlPlane::start(Options::api_server().own())?;
+    let launcher = |arguments: &[&str]| {
+        let mut command = kperf.command(arguments);
+        command.arg("--kubeconfig").arg(plane.kubeconfig());
+        let (used, peak_kib) = follow(&mut command, |_| {})?;
+        let (name, cpu) = (arguments[..2].join(" "), used.cpu_seconds());
+        println!(
+            "  launcher, {name}: {cpu:.2} s CPU, {} MiB",
+            peak_kib / 1024
+        );
+        anyhow::Ok(())
+    };
+    kperf.write(
+        "group.yaml",
+        &format!("{{count: {count}, loadProfile: {PROFILE}}}"),
+    );
+    let mut server = ServerCost::begin(&plane)?;
+    thread::sleep(LOAD);
+    server.print("idle")?;
+    launcher(&[
+        "rg",
+        "run",
+        "--runner-image=none",
+        "--runnergroup=group.yaml",
+    ])?;
+    server.print("creation")?;
+
+    let runtime = Runtime::new()?;
+    let plan = runtime.block_on(async {
+        let cluster = connect(plane.kubeconfig()).await?;
+        let group = find(&cluster, NAMESPACE).await?.pop().context("no group")?;
+        anyhow::Ok(group.plan(&cluster).await?)
+    })?;
+    let (start, mut started) = watch::channel(false);
+    let mut runners = JoinSet::new();
+    for index in 0..count {
+        let runner = Runner {
+            index,
+            plan: plan.clone(),
+            report: reports.of(index.into()),
+            start: start.clone(),
+        };
+        runners.spawn_on(runner.run(plane.kubeconfig()), runtime.handle());
+    }
+    drop(start);
+    thread::scope(|scope| {
+        let result = scope.spawn(|| launcher(&["rg", "result"]));
+        runtime.block_on(started.changed())?;
+        server.print("meeting")?;
+        thread::sleep(LOAD);
+        server.print("beside the load")?;
+        let late = runtime.block_on(runners.join_all());
+        let late = late.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
+        result.join().map_err(|_| anyhow!("a panic"))??;
+        server.print("reports")?;
+        let latest = late.into_iter().max().unwrap_or_default();
+        println!("  all heard of the start in time; the last began {latest:.1?} after it");
+        Ok(())
+    })
+}
+
+async fn connect(kubeconfig: PathBuf) -> anyhow::Result<Cluster> {
+    let source = TargetSource::Kubeconfig {
+        path: Some(kubeconfig),
+        context: None,
+    };
+    Cluster::new(&resolve(&source).await?.target).map_err(|error| anyhow!("{error}"))
+}
+
+struct Runner {
+    index: u32,
+    plan: Plan,
+    report: String,
+    /// Set when the load begins.
+    start: watch::Sender<bool>,
+}
+
+impl Runner {
+    /// Returns how long after the agreed start the runner began.
+    async fn run(self, kubeconfig: PathBuf) -> anyhow::Result<Duration> {
+        let Self { index, plan, .. } = &self;
+        sleep(NEXT_POD * *index).await;
+        let cluster = connect(kubeconfig).await?;
+        let store = Store::Cluster(ClusterStore::new(
+            cluster,
+            NAMESPACE,
+            &plan.name,
+            Stop::new(),
+        ));
+        let mut mail = Mail::new(MailState::Done, format!("runner-{index}"), "");
+        mail.clock_ahead_ms = store.clock_ahead_ms().await;
+        let start = meet(&store, plan, *index, &mail, &Stop::new()).await?;
+        let start = UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
+        sleep(start.duration_since(SystemTime::now())?).await;
+        let late = start.elapsed().unwrap_or_default();
+        self.start.send_replace(true);
+        sleep(LOAD + store.turn(*index)).await;
+        let report = Some(self.report.as_bytes());
+        store
+            .deliver(*index, plan.report_parts, mail, report)
+            .await?;
+        Ok(late)
+    }
+}
+
+/// The API server's own counts since they were last printed.
+struct ServerCost<'a> {
+    plane: &'a ControlPlane,
+    since: Instant,
+    counts: [f64; 3],
+}
+
+impl<'a> ServerCost<'a> {
+    fn begin(plane: &'a ControlPlane) -> anyhow::Result<Self> {
+        let metrics = plane.client()?.get("/metrics")?.success()?.text;
+        let names = [
+            "process_cpu_seconds_total",
+            "apiserver_request_total",
+            "apiserver_response_sizes_sum",
+        ];
+        let counts = names.map(|name| {
+            let lines = metrics.lines().filter(|line| line.starts_with(name));
+            let values = lines.filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok());
+            values.sum()
+        });
+        Ok(Self {
+            plane,
+            since: Instant::now(),
+            counts,
+        })
+    }
+
+    fn print(&mut self, stage: &str) -> anyhow::Result<()> {
+        let now = Self::begin(self.plane)?;
+        let [cpu, requests, bytes] = std::array::from_fn(|i| now.counts[i] - self.counts[i]);
+        println!(
+            "  API server, {stage:<16} {:>6.1} s {requests:>7} requests {:>7.1} MB read {cpu:>6.2} s CPU",
+            (now.since - self.since).as_secs_f64(),
+            bytes / 1e6,
+        );
+        *self = now;
+        Ok(())
+    }
+}
