@@ -111,6 +111,8 @@ jobs:
         run: |
           .github/release/complete "$GITHUB_REPOSITORY" out/dist >notes.md
           KPERF_INSTALL_FROM=file://$PWD/out/dist KPERF_INSTALL_DIR=$RUNNER_TEMP/bin sh out/dist/install.sh
+      - name: Install buildah
+        run: sudo apt-get update && sudo apt-get install --yes buildah
       - name: Push the images
         id: images
         env:
