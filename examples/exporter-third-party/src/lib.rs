@@ -38,6 +38,8 @@ struct Otlp {
     so_far: Totals,
     /// When the first interval began; other moments of one run would look like a restart.
     start_ns: Option<u64>,
+    /// When the last interval ended.
+    end_ns: u64,
 }
 
 impl Exporter for Otlp {
@@ -56,6 +58,7 @@ impl Exporter for Otlp {
             ],
             so_far: Totals::default(),
             start_ns: None,
+            end_ns: 0,
         })
     }
 
@@ -69,6 +72,7 @@ impl Exporter for Otlp {
             self.start_ns.get_or_insert(begin_ns);
             self.so_far.add(&interval.phase, &interval.series)?;
         }
+        self.end_ns = end_ns;
         let start_ns = self.start_ns.unwrap_or(end_ns);
         let so_far = metrics::of_requests(&self.so_far, Moment { start_ns, end_ns });
         if let Err(failure) = self.send(so_far) {
@@ -85,10 +89,11 @@ impl Exporter for Otlp {
         let begin_ns = report.start_unix_us * 1000;
         let moment = Moment {
             start_ns: self.start_ns.unwrap_or(begin_ns),
-            end_ns: begin_ns + report.length_ns,
+            // A Prometheus refuses the whole request unless each point is at least a millisecond later than the one before.
+            end_ns: (begin_ns + report.length_ns).max(self.end_ns + 1_000_000),
         };
         let mut all = metrics::of_requests(&totals, moment);
-        all.extend(metrics::of_run(&report, moment));
+        all.extend(metrics::of_run(&report, moment)?);
         self.send(all)
     }
 }

@@ -3,7 +3,10 @@
 
 use std::collections::BTreeMap;
 
-use kperf_sdk::{exporter::prelude::*, report::Metric};
+use kperf_sdk::{
+    exporter::prelude::*,
+    report::{Labels, Metric},
+};
 
 use crate::totals::{BOUNDS, Times, Totals};
 
@@ -17,7 +20,14 @@ pub(crate) struct Moment {
     pub(crate) end_ns: u64,
 }
 
-pub(crate) fn document(resource: &[Value], metrics: Vec<Value>) -> Value {
+pub(crate) fn document(resource: &[Value], mut metrics: Vec<Value>) -> Value {
+    // Receivers warn of a metric without points.
+    let kinds = ["sum", "gauge", "histogram"];
+    metrics.retain(|one| {
+        kinds
+            .iter()
+            .any(|kind| one[kind]["dataPoints"][0].is_object())
+    });
     json!({"resourceMetrics": [{
         "resource": {"attributes": resource},
         "scopeMetrics": [{
@@ -72,17 +82,18 @@ pub(crate) fn of_requests(totals: &Totals, moment: Moment) -> Vec<Value> {
         let sum = json!({"aggregationTemporality": CUMULATIVE, "isMonotonic": true, "dataPoints": points});
         json!({"name": name, "unit": unit, "sum": sum})
     };
-    let times = |name, points: Vec<Value>| {
-        let histogram = json!({"aggregationTemporality": CUMULATIVE, "dataPoints": points});
-        json!({"name": name, "unit": "s", "histogram": histogram})
-    };
     vec![
         sum("kperf.requests", "{request}", requests),
         sum("kperf.request.errors", "{request}", errors),
         sum("kperf.received", "By", bytes),
-        times("kperf.response_time", response),
-        times("kperf.service_time", service),
+        histograms("kperf.response_time", response),
+        histograms("kperf.service_time", service),
     ]
+}
+
+fn histograms(name: &str, points: Vec<Value>) -> Value {
+    let histogram = json!({"aggregationTemporality": CUMULATIVE, "dataPoints": points});
+    json!({"name": name, "unit": "s", "histogram": histogram})
 }
 
 fn histogram(times: &Times) -> Value {
@@ -95,35 +106,84 @@ fn histogram(times: &Times) -> Value {
     })
 }
 
-/// Other numbers of the run and of its phases.
-pub(crate) fn of_run(report: &Report, moment: Moment) -> Vec<Value> {
+/// Other numbers of the run and of its phases, its verdict, its limits, and times of objects.
+pub(crate) fn of_run(report: &Report, moment: Moment) -> Result<Vec<Value>, Failure> {
     let mut points: BTreeMap<(String, &str), Vec<Value>> = BTreeMap::new();
-    let mut add = |prefix: &str, metric: &'_ Metric, phase: Option<&str>| {
-        let own = phase.map(|name| ("phase", name));
-        let labels = metric.labels.iter().map(|(key, value)| (&**key, &**value));
-        let others = labels.filter(|(key, _)| phase.is_none() || *key != "phase");
-        let attributes: Vec<_> = own.into_iter().chain(others).collect();
-        let unit = match &*metric.unit {
-            "seconds" => "s",
-            "bytes" => "By",
-            _ => "1",
-        };
-        let value = json!({"asDouble": metric.value});
-        let name = format!("kperf.{prefix}.{}", metric.name);
-        let known = points.entry((name, unit)).or_default();
-        known.push(point(moment, &attributes, value));
+    let mut gauge = |name: String, unit, own: &[(&str, &str)], labels: &Labels, value: f64| {
+        if value.is_finite() {
+            let point = labelled(moment, own, labels, json!({"asDouble": value}));
+            points.entry((name, unit)).or_default().push(point);
+        }
     };
-    for metric in &report.metrics {
-        add("run", metric, None);
+    for one in &report.metrics {
+        gauge(
+            format!("kperf.run.{}", one.name),
+            unit(one),
+            &[],
+            &one.labels,
+            one.value,
+        );
     }
     for phase in &report.phases {
-        for metric in &phase.metrics {
-            add("phase", metric, Some(&phase.name));
+        for one in &phase.metrics {
+            let own = [("phase", &*phase.name)];
+            gauge(
+                format!("kperf.phase.{}", one.name),
+                unit(one),
+                &own,
+                &one.labels,
+                one.value,
+            );
         }
     }
-    let points = points.into_iter();
-    let gauges = points.map(|((name, unit), points)| {
+    let none = Labels::new();
+    gauge(
+        "kperf.run.verdict".to_owned(),
+        "",
+        &[("verdict", &report.verdict)],
+        &none,
+        1.0,
+    );
+    for one in &report.thresholds {
+        let own = [("threshold", &*one.expression)];
+        gauge(
+            "kperf.threshold.passed".to_owned(),
+            "",
+            &own,
+            &none,
+            u8::from(one.passed).into(),
+        );
+    }
+    let gauges = points.into_iter().map(|((name, unit), points)| {
         json!({"name": name, "unit": unit, "gauge": {"dataPoints": points}})
     });
-    gauges.collect()
+    let mut metrics: Vec<Value> = gauges.collect();
+    let mut of_objects = Vec::new();
+    for one in &report.distributions {
+        let mut times = Times::default();
+        times.add(&one.times)?;
+        let own = [("distribution", &*one.name)];
+        of_objects.push(labelled(moment, &own, &one.labels, histogram(&times)));
+    }
+    metrics.push(histograms("kperf.object_time", of_objects));
+    Ok(metrics)
+}
+
+/// A point with labels of the report. They get a prefix, as a Prometheus would overwrite `instance` and `job`.
+fn labelled(moment: Moment, own: &[(&str, &str)], labels: &Labels, value: Value) -> Value {
+    let keys: Vec<String> = labels.keys().map(|key| format!("label_{key}")).collect();
+    let others = keys.iter().zip(labels.values());
+    let mut attributes = own.to_vec();
+    attributes.extend(others.map(|(key, value)| (&**key, &**value)));
+    point(moment, &attributes, value)
+}
+
+/// The unit as OpenTelemetry writes it. A Prometheus appends it to the name, and takes `1` for a ratio.
+fn unit(metric: &Metric) -> &str {
+    match &*metric.unit {
+        "seconds" => "s",
+        "bytes" => "By",
+        "ratio" => "1",
+        other => other,
+    }
 }

@@ -53,7 +53,7 @@ impl Totals {
 }
 
 impl Times {
-    fn add(&mut self, times: &kperf_sdk::report::Histogram) -> Result<(), Failure> {
+    pub(crate) fn add(&mut self, times: &kperf_sdk::report::Histogram) -> Result<(), Failure> {
         if times.count == 0 {
             return Ok(());
         }

@@ -41,6 +41,11 @@ impl Pushgateway {
         }))
     }
 
+    /// Host and port.
+    pub fn address(&self) -> &str {
+        &self.address
+    }
+
     /// The value of `--output` that pushes to it.
     pub fn output(&self) -> String {
         format!("pushgateway=http://{}", self.address)

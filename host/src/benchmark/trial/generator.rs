@@ -88,32 +88,40 @@ pub(super) fn check(
     if one.owns_arrivals() && shares_times(plugin) {
         checks.add("shared times", || {
             let times = |shard, shards| first_times(&mut open_as(shard, shards).map_err(text)?);
-            compare_times(&times(0, 1)?, &[times(0, 2)?, times(1, 2)?].concat())
+            compare_times([times(0, 1)?, times(0, 2)?, times(1, 2)?])
         });
     }
 }
 
-/// The first arrival times of an instance; fewer than [`TIMES`] if it has no more.
-fn first_times(source: &mut Generator) -> Result<Vec<u64>, String> {
+/// The first arrival times of an instance, and the time before which it has no others.
+fn first_times(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
     let mut times = Vec::new();
     while times.len() < TIMES {
         let more = source.schedule(BATCH).map_err(text)?;
-        if more.is_empty() {
+        if more.is_empty() && source.wants_outcomes() {
             break;
+        }
+        if more.is_empty() {
+            return Ok((times, u64::MAX));
         }
         let batch = source.next(more.len() as u32).map_err(text)?;
         if source.wants_outcomes() {
             source.observe(answers(&batch)).map_err(text)?;
         }
         times.extend(more);
+        if batch.done {
+            return Ok((times, u64::MAX));
+        }
     }
-    Ok(times)
+    let end_ns = times.last().copied().unwrap_or(0);
+    Ok((times, end_ns))
 }
 
 /// Counts requests, as the times of two threads may differ from those of one by chance.
-fn compare_times(of_one: &[u64], of_two: &[u64]) -> Result<String, String> {
-    let end_ns = of_one.get(TIMES - 1).copied().unwrap_or(u64::MAX);
-    let [one, two] = [of_one, of_two].map(|times| times.iter().filter(|at| **at < end_ns).count());
+fn compare_times(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
+    let end_ns = parts.iter().map(|(_, end_ns)| *end_ns).min().unwrap_or(0);
+    let [one, first, second] = parts.map(|(times, _)| times.partition_point(|at| *at < end_ns));
+    let two = first + second;
     let seen = format!("two threads send {two} requests in the time in which one sends {one}");
     if 2 * two <= 3 * one {
         return Ok(seen);

@@ -1,0 +1,146 @@
+//! A real Prometheus answers each query of the Grafana dashboard, about what the exporters `pushgateway` and `otlp` sent.
+
+use std::{env, fs, process::Command};
+
+use kperf_tests::{Kperf, Port, Program, Pushgateway, kperf, plugin, repository, skip_without};
+use serde_json::Value;
+
+/// The path of a Prometheus 3. Debian builds its Prometheus without the receiver for OpenTelemetry.
+const WITH_OTLP: &str = "KPERF_TEST_PROMETHEUS";
+
+struct Prometheus {
+    program: Program,
+    url: String,
+    _port: Port,
+}
+
+impl Prometheus {
+    fn start(kperf: &Kperf, gateway: &Pushgateway) -> Self {
+        let config = format!(
+            "global: {{scrape_interval: 1s}}\nscrape_configs:\n- {{job_name: gateway, honor_labels: true, static_configs: [{{targets: ['{}']}}]}}\n",
+            gateway.address()
+        );
+        kperf.write("prometheus.yml", &config);
+        let port = Port::take().unwrap();
+        let mut command = Command::new(env::var(WITH_OTLP).unwrap_or("prometheus".to_owned()));
+        command
+            .current_dir(kperf.dir())
+            .args(["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"])
+            .args(env::var(WITH_OTLP).map(|_| "--web.enable-otlp-receiver"))
+            .arg(format!("--web.listen-address=127.0.0.1:{}", port.number()));
+        let mut program = Program::start(command);
+        program.until_says("Server is ready");
+        Self {
+            program,
+            url: format!("http://127.0.0.1:{}", port.number()),
+            _port: port,
+        }
+    }
+
+    /// Waits until a query has a value that fits. Variables are filled in as Grafana does for all runs of the job.
+    fn until(&mut self, job: &str, query: &str, fits: impl Fn(f64) -> bool) {
+        let query = query.replace("$job", job).replace("$run", ".*");
+        let query = query
+            .replace("$__range", "30m")
+            .replace("$__rate_interval", "5m");
+        self.program.until(&query, || {
+            let mut curl = Command::new("curl");
+            curl.args([
+                "--silent",
+                "--noproxy",
+                "*",
+                "--data-urlencode",
+                &format!("query={query}"),
+            ]);
+            let answer = curl.arg(format!("{}/api/v1/query", self.url)).output();
+            let answer: Value = serde_json::from_slice(&answer.unwrap().stdout).unwrap();
+            assert_eq!(answer["status"], "success", "{query}: {answer}");
+            let mut series = answer["data"]["result"].as_array().unwrap().iter();
+            let is_found =
+                series.any(|one| fits(one["value"][1].as_str().unwrap().parse().unwrap()));
+            is_found.then_some(()).ok_or_else(|| answer.to_string())
+        });
+    }
+}
+
+/// Each with the title of its panel.
+fn queries() -> Vec<(String, String)> {
+    let text = fs::read(repository().join("examples/dashboard/kperf-host.json")).unwrap();
+    let dashboard: Value = serde_json::from_slice(&text).unwrap();
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let mut queries = Vec::new();
+    for panel in dashboard["panels"].as_array().unwrap() {
+        for target in panel["targets"].as_array().unwrap() {
+            queries.push((text(&panel["title"]), text(&target["expr"])));
+        }
+    }
+    for variable in dashboard["templating"]["list"].as_array().unwrap() {
+        if let Some(arguments) = text(&variable["query"]).strip_prefix("label_values(") {
+            let (series, _) = arguments.rsplit_once(',').unwrap();
+            queries.push((text(&variable["label"]), series.to_owned()));
+        }
+    }
+    queries
+}
+
+#[test]
+fn every_query_of_the_dashboard_has_an_answer() {
+    if skip_without(&["prometheus", "prometheus-pushgateway", "curl"]) {
+        return;
+    }
+    let (kperf, queries) = (kperf!(), queries());
+    let gateway = Pushgateway::start().unwrap().unwrap();
+    let mut prometheus = Prometheus::start(&kperf, &gateway);
+    let (mut jobs, mut outputs) = (
+        vec!["kperf"],
+        vec![format!("--output={}", gateway.output())],
+    );
+    if env::var(WITH_OTLP).is_ok() {
+        let otlp = plugin::build(&repository().join("examples/exporter-third-party"), "otlp");
+        outputs.push(format!(
+            "--output={}={}/api/v1/otlp",
+            otlp.display(),
+            prometheus.url
+        ));
+        jobs.push("kperf-host");
+    }
+    let start = |words: &str| {
+        let words = words.split(' ').chain(outputs.iter().map(String::as_str));
+        kperf.start(&words.collect::<Vec<_>>())
+    };
+
+    let mut load = start(
+        "run --plugin stale_get --set name=node-1 --sim --sim-faults 5xx=0.2 --rate 50 --duration 10m --threshold achieved_rate>=1000 \
+         --output json=r.json --output-set pushgateway.perInterval=true",
+    );
+    for (_, query) in queries.iter().filter(|(_, query)| query.contains("rate(")) {
+        for job in &jobs {
+            prometheus.until(job, query, |value| value > 0.0);
+        }
+    }
+    load.interrupt();
+    let _ = load.end().expect(130);
+    let overall = &kperf.json("r.json")["overall"];
+    let [succeeded, failed] = ["succeeded", "failed"].map(|key| overall[key].as_f64().unwrap());
+    let all = succeeded + failed;
+    for (title, expected) in [
+        ("Requests", all),
+        ("Failed", failed / all),
+        ("Missed limits", 1.0),
+    ] {
+        let (_, query) = queries.iter().find(|(panel, _)| panel == title).unwrap();
+        for job in &jobs {
+            prometheus.until(job, query, |value| (value - expected).abs() < 1e-9);
+        }
+    }
+
+    let mut benchmark = start(
+        "run --plugin pod_startup_latency --sim --output-set pushgateway.grouping.instance=pods",
+    );
+    let _ = benchmark.end().expect(0);
+    for (_, query) in &queries {
+        for job in &jobs {
+            prometheus.until(job, query, |value| value > 0.0);
+        }
+    }
+}
