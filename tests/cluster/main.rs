@@ -16,6 +16,7 @@ mod api_server;
 mod attacks;
 mod benchmarks;
 mod compare;
+mod dashboard;
 mod incidents;
 mod kubectl;
 mod kubelets;
