@@ -15,6 +15,7 @@ mod any_cluster;
 mod api_server;
 mod attacks;
 mod benchmarks;
+mod calls;
 mod compare;
 mod dashboard;
 mod incidents;

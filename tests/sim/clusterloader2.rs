@@ -1,5 +1,7 @@
 //! Tests of ClusterLoader2 mean here what they mean there.
 
+mod components;
+
 use std::fs;
 
 use kperf_tests::{
@@ -256,47 +258,6 @@ fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
         0,
         "{exact}"
     );
-}
-
-#[test]
-fn what_system_pods_use_is_asked_of_metrics_server() {
-    let kperf = kperf!();
-    let sim = kperf.sim(&[]);
-    let server = ["--kubeconfig", sim.kubeconfig()];
-    // Stands in for metrics-server.
-    kperf.write(
-        "kind.yaml",
-        "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: pods.metrics.k8s.io}\n\
-         spec:\n  group: metrics.k8s.io\n  scope: Namespaced\n  names: {plural: pods, kind: PodMetrics}\n\
-         \x20 versions: [{name: v1beta1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]\n",
-    );
-    kperf.write(
-        "used.yaml",
-        "apiVersion: metrics.k8s.io/v1beta1\nkind: PodMetrics\nmetadata: {name: etcd-a, namespace: kube-system}\n\
-         containers: [{name: etcd, usage: {cpu: 250000000n, memory: 3Mi}}]\n",
-    );
-    kperf.write(
-        "install.yml",
-        "jobs:\n- {name: kind, objects: [{objectTemplate: kind.yaml}]}\n- {name: used, objects: [{objectTemplate: used.yaml}]}\n",
-    );
-    let _ = kperf
-        .run(&[&["run", "install.yml", "--keep"], &server[..]].concat())
-        .expect(0);
-
-    let step = |action: &str| {
-        format!(
-            "- measurements: [{{method: ResourceUsageSummary, identifier: u, params: {{action: {action}, resourceConstraints: l.yaml}}}}]\n"
-        )
-    };
-    let steps = ["start", "gather"].map(step).concat();
-    kperf.write("config.yaml", &format!("name: t\nsteps:\n{steps}"));
-    kperf.write("l.yaml", "etcd: {cpuConstraint: 0.2}\n");
-    let run = ["run", "config.yaml", "--output", "json=r.json"];
-    let ran = kperf.run(&[&run[..], &server].concat()).expect(3);
-    let missed = "etcd-a/etcd uses 0.25 cores, 0.2 at most were to be";
-    assert!(ran.stdout.contains(missed), "{}", ran.stdout);
-    let written = kperf.json("r.json")["documents"][0]["text"].to_string();
-    assert!(written.contains("3145728"), "{written}");
 }
 
 /// `runner.go` of kperf opens all connections with the rate of the first spec (`WithClientQPSOpt`).

@@ -123,7 +123,11 @@ fn assert_files(kperf: &Kperf, words: &[&str], golden: &str) {
     files.sort();
     let names: Vec<String> = files.iter().map(|name| without_digits(name)).collect();
     assert_as_before(&format!("{golden}/files"), &(names.join("\n") + "\n"));
-    for file in files {
+    // `MetricsForE2E` has whatever the server shows.
+    for file in files
+        .iter()
+        .filter(|file| !file.starts_with("MetricsForE2E"))
+    {
         let measurement = file.split('_').next().unwrap().to_owned();
         let written = kperf.json(&format!("reports/{file}"));
         assert_json(&format!("{golden}/{measurement}.json"), &written);

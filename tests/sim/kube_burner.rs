@@ -321,6 +321,20 @@ fn a_deletion_is_over_before_the_next_kind_goes() {
     assert_eq!(watches, [2, 3]);
 }
 
+/// As `removeVolume` in kube-burner's `kubevirt.go`.
+#[test]
+fn a_change_of_volumes_is_tried_fifteen_times_after_conflicts() {
+    let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\
+        \x20 running: true\n  template: {spec: {domain: {devices: {}}}}\n";
+    let case = Case::new(&[("vm.yml", machine)]);
+    let make = json!({"name": "make", "namespace": "n", "objects": [{"objectTemplate": "vm.yml"}]});
+    let remove = json!({"kubeVirtOp": "remove-volume", "labelSelector": {"kube-burner.io/job": "make"},
+        "inputVars": {"volumeName": "none"}});
+    let operate = json!({"name": "operate", "jobType": "kubevirt", "objects": [remove]});
+    case.run(json!({"jobs": [make, operate]}), &[]).expect(3);
+    assert_eq!(case.report()["overall"]["counters"]["retries"], 14);
+}
+
 /// A machine has `running` or `runStrategy`, and each operation is waited for.
 #[test]
 fn machines_are_stopped_started_and_restarted() {

@@ -67,13 +67,13 @@ fn what_differs_is_said_while_the_run_can_still_be_stopped() {
     );
     let job = json!({"name": "j", "namespace": "j", "jobIterations": 2, "qps": 50, "burst": 50, "jobPause": "10m",
         "objects": [{"objectTemplate": "cm.yml", "replicas": 1}]});
-    let file = json!({"global": {"measurements": [{"name": "pprof"}]}, "jobs": [job]});
+    let file = json!({"global": {"measurements": [{"name": "netpolLatency"}]}, "jobs": [job]});
     kperf.write("jobs.yml", &file.to_string());
     // kube-burner's callers set several values at once.
     let run = ["run", "jobs.yml", "--kubeconfig", server.kubeconfig()];
     let sets = ["--set", "global.gc=false,jobs.0.jobIterations=3"];
     let mut running = kperf.start(&[&run[..], &sets].concat());
-    running.until_says("warning: pprof");
+    running.until_says("warning: netpolLatency");
     running.interrupt();
     running.end().expect(130);
     let planned = kperf.run(&[&run[..], &sets, &["--dry-run"]].concat());
@@ -447,12 +447,12 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
 fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
     let kperf = kperf!();
     let step = |call: &str| format!("name: t\nsteps:\n- name: only\n  measurements:\n  - {call}\n");
-    let network = "{Identifier: net, Method: NetworkPerformanceMetrics, Params: {action: start, duration: 10s}}";
+    let network = "{Identifier: net, Method: NetworkPolicySoakMeasurement, Params: {action: start, duration: 10s}}";
     kperf.write("config.yaml", &step(network));
     let run = ["run", "config.yaml", "--sim", "nodes=5"];
     let refused = kperf.run(&run).expect(2);
     for part in [
-        "NetworkPerformanceMetrics makes a workload of its own",
+        "NetworkPolicySoakMeasurement makes a workload of its own",
         "steps[0] (only)",
     ] {
         assert!(refused.stdout.contains(part), "{part}: {refused:?}");
@@ -473,7 +473,7 @@ fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
     kperf.write(
         "config.yaml",
         "name: t\nsteps:\n\
-         - name: send\n  measurements: [{method: NetworkPerformanceMetrics, identifier: n, params: {action: start}}]\n\
+         - name: send\n  measurements: [{method: NetworkPolicySoakMeasurement, identifier: n, params: {action: start}}]\n\
          - name: wait\n  measurements:\n\
          \x20 - {method: Sleep, identifier: s, params: {duration: 10ms}}\n\
          \x20 - {method: WaitForRunningPods, identifier: p, params: {desiredPodCount: 9, timeout: 10ms}}\n",

@@ -6,6 +6,7 @@ pub(crate) mod client;
 mod clock;
 mod deletion;
 mod discovery;
+mod exec;
 mod failure;
 pub mod json;
 mod manifest;
@@ -26,6 +27,7 @@ use serde_json::Value;
 pub use deletion::{DeleteOptions, Propagation};
 pub use discovery::Resource;
 pub(crate) use discovery::root;
+pub use exec::Command;
 pub use failure::{ApiFailure, Code};
 pub use manifest::Manifest;
 pub use pages::ListBounds;
@@ -83,6 +85,16 @@ impl Cluster {
     /// Every resource the server serves, in the version it prefers.
     pub async fn resources(&self) -> Result<Vec<Resource>, ApiFailure> {
         discovery::everything(&self.transport).await
+    }
+
+    /// Reads a path as it is, in whatever format the server has.
+    pub(crate) async fn get_path(
+        &self,
+        path: &str,
+        most_bytes: usize,
+    ) -> Result<Bytes, ApiFailure> {
+        let request = Prepared::path(path).accepting("application/json, */*");
+        Ok(self.transport.send(&request, most_bytes).await?.1)
     }
 
     /// Sends once, without retries, and returns the body of the answer.

@@ -25,6 +25,7 @@ pub use access::run::{OUTER_RUN_LABEL, RUN_LABEL, RunId, RunIdError, check_no_ru
 pub use api::restricted::restrict;
 pub use session::Session;
 pub use session::operation::{Change, Operation};
+pub use session::raw::RawRequest;
 pub use target::as_kubeconfig::as_kubeconfig;
 pub use target::environment::Environment;
 pub use target::error::TargetError;

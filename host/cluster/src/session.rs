@@ -12,6 +12,7 @@ mod namespaces;
 mod objects;
 pub(crate) mod operation;
 mod pod_security;
+pub(crate) mod raw;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
@@ -138,7 +139,7 @@ impl Session {
     }
 
     /// Nanoseconds since the start of the run.
-    pub(crate) fn ns_at(&self, at: Instant) -> u64 {
+    pub fn ns_at(&self, at: Instant) -> u64 {
         u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 

@@ -34,6 +34,7 @@ wasmtime::component::bindgen!({
     with: {
         "kperf:report/sink.output": crate::sink::OpenOutput,
         "kperf:benchmark/cluster.bulk": crate::benchmark::OpenBulk,
+        "kperf:benchmark/cluster.call": crate::benchmark::OpenCall,
         "kperf:benchmark/cluster.webhook": crate::benchmark::OpenWebhook,
         "kperf:benchmark/tracking.tracker": crate::benchmark::OpenTracker,
         "kperf:benchmark/load.phase": crate::benchmark::OpenLoad,

@@ -1,14 +1,20 @@
-//! `kperf:benchmark/cluster`: namespaces and objects, one by one and in bulks, and webhooks.
+//! `kperf:benchmark/cluster`: namespaces and objects, one by one and in bulks; webhooks; calls.
 
 mod bulk;
+pub(super) mod call;
 pub(super) mod webhook;
 
 use std::time::Duration;
 
-use kperf_cluster::api::{ApiFailure, PatchType, Scope as ApiScope};
+use kperf_cluster::{
+    RawRequest,
+    api::{ApiFailure, Command, PatchType, Scope as ApiScope},
+};
 use kperf_runtime::{
     Failure, Label, async_trait,
-    benchmark::{BulkHandle, BulkOptions, ClusterHost, Kind, Scope, WebhookHandle},
+    benchmark::{
+        BulkHandle, BulkOptions, CallTimes, ClusterHost, Kind, OpenCall, Scope, WebhookHandle,
+    },
 };
 use serde_json::Value;
 
@@ -120,5 +126,27 @@ impl ClusterHost for Host {
 
     async fn webhook(&self, address: String) -> Result<Box<dyn WebhookHandle>, Failure> {
         webhook::start(self, &address).await
+    }
+
+    async fn fetch(&self, path: String, times: CallTimes) -> Result<OpenCall, Failure> {
+        call::start(self, RawRequest::Get(path), times)
+    }
+
+    async fn exec(
+        &self,
+        namespace: String,
+        pod: String,
+        container: String,
+        words: Vec<String>,
+        times: CallTimes,
+    ) -> Result<OpenCall, Failure> {
+        self.may_change()?;
+        let command = Command {
+            namespace,
+            pod,
+            container,
+            words,
+        };
+        call::start(self, RawRequest::Exec(command), times)
     }
 }

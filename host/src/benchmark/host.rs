@@ -22,7 +22,7 @@ use tokio::sync::Semaphore;
 use super::{
     Benchmark,
     board::Board,
-    cluster::webhook::MAX_WEBHOOKS,
+    cluster::{call::Calls, webhook::MAX_WEBHOOKS},
     is_own_simulator,
     load::Loads,
     nodes::Pools,
@@ -55,6 +55,7 @@ pub(super) struct Host {
     pub(super) has_begun: AtomicBool,
     /// Room for more webhooks.
     pub(super) webhooks: Arc<Semaphore>,
+    pub(super) calls: Calls,
     pub(super) loads: Loads,
     pub(super) pools: Pools,
     pub(super) programs: Programs,
@@ -108,6 +109,7 @@ impl Host {
             server_version,
             has_begun: AtomicBool::new(false),
             webhooks: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
+            calls: Calls::default(),
             loads: Loads::new(run, plugins),
             pools: Pools::default(),
             programs,

@@ -24,7 +24,9 @@ const MOST_VALUES: usize = 20_000_000;
 /// In all object tables together.
 const MOST_ROWS: usize = 1_000_000;
 const DOCUMENT_BYTES: usize = 4 << 20;
-const MOST_DOCUMENTS: usize = 64;
+/// As many as an exporter may write files, less some for its others.
+const MOST_DOCUMENTS: usize = 900;
+const ALL_DOCUMENTS_BYTES: usize = 256 << 20;
 /// Of all loads together.
 const MOST_SECONDS: usize = 1_000_000;
 
@@ -200,7 +202,10 @@ impl Reported {
         text: String,
     ) {
         let mut kept = self.0.lock();
-        let fits = text.len() <= DOCUMENT_BYTES && kept.results.documents.len() < MOST_DOCUMENTS;
+        let documents = &kept.results.documents;
+        let bytes: usize = documents.iter().map(|one| one.text.len()).sum();
+        let fits = text.len() <= DOCUMENT_BYTES.min(ALL_DOCUMENTS_BYTES - bytes)
+            && documents.len() < MOST_DOCUMENTS;
         if kept.take_if(fits) {
             kept.results.documents.push(report::Document {
                 name: cut(name, WORD_BYTES),

@@ -177,7 +177,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -225,9 +225,86 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
+            fn drop(_: i32, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn drop(_: i32, ) { unreachable!() }
+          
+          unsafe { drop(_handle as i32); }
+        }
+      }
+      
+      /// When a call is made. Since 0.1.2.
+      #[repr(C)]
+      #[derive(Clone, Copy, PartialEq)]
+      pub struct CallTimes {
+        /// From now to the first time.
+        pub after_ms: u64,
+        /// From the beginning of one time to that of the next, at least 100; 0 = only once.
+        pub every_ms: u64,
+      }
+      impl ::core::fmt::Debug for CallTimes {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("CallTimes").field("after-ms", &self.after_ms).field("every-ms", &self.every_ms).finish()
+        }
+      }
+      /// What a call brought. Since 0.1.2.
+      #[derive(Clone, PartialEq)]
+      pub struct Reply {
+        /// When the request was sent, in nanoseconds from the start of the run.
+        pub begin_ns: u64,
+        /// When its answer was whole.
+        pub end_ns: u64,
+        /// At most 8 MiB; of `/metrics` 64 MiB.
+        pub body: _rt::Vec::<u8>,
+      }
+      impl ::core::fmt::Debug for Reply {
+        fn fmt(&self, f: &mut ::core::fmt::Formatter<'_>) -> ::core::fmt::Result {
+          f.debug_struct("Reply").field("begin-ns", &self.begin_ns).field("end-ns", &self.end_ns).field("body", &self.body).finish()
+        }
+      }
+      /// A request whose answer is no object. The host sends it while the benchmark goes on, without retries, and keeps the
+      /// replies; 64 are under way at most. Dropping it ends it. Failure code besides those above: `too-many` (20 000 may be
+      /// open). Since 0.1.2.
+
+      #[derive(Debug)]
+      #[repr(transparent)]
+      pub struct Call{
+        handle: _rt::Resource<Call>,
+      }
+
+      impl Call{
+        #[doc(hidden)]
+        pub unsafe fn from_handle(handle: u32) -> Self {
+          Self {
+            handle: unsafe { _rt::Resource::from_handle(handle) },
+          }
+        }
+
+        #[doc(hidden)]
+        pub fn take_handle(&self) -> u32 {
+          _rt::Resource::take_handle(&self.handle)
+        }
+
+        #[doc(hidden)]
+        pub fn handle(&self) -> u32 {
+          _rt::Resource::handle(&self.handle)
+        }
+      }
+      
+
+      unsafe impl _rt::WasmResource for Call{
+        #[inline]
+        unsafe fn drop(_handle: u32) {
+          
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          unsafe extern "C" {
+            #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
           }
 
@@ -245,7 +322,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let namespace = context.name("pods");
       /// cluster::create_namespace(&namespace, &[])?;
       /// # Ok(()) }
@@ -282,7 +359,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -352,7 +429,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// cluster::delete_namespace(&namespace)?;
       /// # Ok(()) }
       /// ```
@@ -369,7 +446,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -438,7 +515,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let began = run::now_ns();
       /// cluster::delete_namespace(&namespace)?;
       /// cluster::wait_namespaces_gone(&[namespace], 120_000)?;
@@ -468,7 +545,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -537,7 +614,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let manifest = json!({
       ///     "apiVersion": "v1", "kind": "ConfigMap",
       ///     "metadata": { "namespace": namespace, "name": "settings" },
@@ -559,7 +636,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -635,7 +712,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let manifest = json!({
       ///     "apiVersion": "v1", "kind": "ConfigMap",
       ///     "metadata": { "namespace": namespace, "name": "settings" },
@@ -657,7 +734,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -733,7 +810,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let exists = match cluster::get(&Kind::new("v1", "ConfigMap"), &namespace, "settings") {
       ///     Ok(_json) => true,
       ///     Err(failure) if failure.code == "not-found" => false,
@@ -764,7 +841,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -841,7 +918,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let within = Scope::namespace(&namespace).labels("app=web");
       /// let pods = cluster::list(&Kind::new("v1", "Pod"), &within)?;
       /// run::report_metric("web_pods", pods.len() as f64, "objects", &[]);
@@ -874,7 +951,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -964,7 +1041,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let patch = json!({ "data": { "mode": "slow" } }).to_string();
       /// let kind = Kind::new("v1", "ConfigMap");
       /// cluster::patch(&kind, &namespace, "settings", "merge", "", &patch)?;
@@ -1002,7 +1079,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1078,7 +1155,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// cluster::delete(&Kind::new("v1", "ConfigMap"), &namespace, "settings")?;
       /// # Ok(()) }
       /// ```
@@ -1105,7 +1182,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1174,7 +1251,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// cluster::delete_all(&Kind::new("v1", "ConfigMap"), &Scope::namespace(&namespace))?;
       /// # Ok(()) }
       /// ```
@@ -1205,7 +1282,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1275,7 +1352,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let bulk = Bulk::new(&BulkOptions::rate("create pods", 50.0).stop_on_failure());
         /// # Ok(()) }
         /// ```
@@ -1288,7 +1365,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1307,7 +1384,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// for number in 0..10 {
         ///     bulk.push(&[Action::of(Operation::create(&json!({
         ///         "apiVersion": "v1", "kind": "Pod",
@@ -1393,7 +1470,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1465,7 +1542,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let outcome = bulk.finish()?;
         /// if let Some(message) = outcome.messages.first() {
         ///     run::report_finding("warning", "not-created", message);
@@ -1481,7 +1558,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1616,7 +1693,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let webhook = cluster::Webhook::start("")?;
         /// # Ok(()) }
         /// ```
@@ -1633,7 +1710,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1708,7 +1785,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let client: Value = serde_json::from_str(&webhook.client_config())?;
         /// cluster::create(&json!({
         ///     "apiVersion": "admissionregistration.k8s.io/v1",
@@ -1738,7 +1815,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1762,7 +1839,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// // Slow for three seconds.
         /// webhook.delay(500);
         /// run::sleep(3_000)?;
@@ -1774,7 +1851,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1792,7 +1869,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// if webhook.calls() == 0 {
         ///     run::report_finding("warning", "webhook-unused", "no API server called the webhook");
         /// }
@@ -1803,7 +1880,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -1813,6 +1890,324 @@ pub mod kperf {
             unsafe extern "C" fn wit_import0(_: i32, ) -> i64 { unreachable!() }
             let ret = wit_import0((self).handle() as i32);
             ret as u64
+          }
+        }
+      }
+      impl Call {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Reads a path of the API server, such as `/api/v1/nodes/NAME/proxy/stats/summary`, which needs the grant
+        /// `get:nodes/proxy`. Of the paths that no grant names, benchmarks that come with the host may read `/metrics`.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let each_minute = cluster::CallTimes { after_ms: 0, every_ms: 60_000 };
+        /// let call = cluster::Call::fetch("/api/v1/nodes/node-1/proxy/stats/summary", each_minute)?;
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn fetch(path: &str,times: CallTimes,) -> ::core::result::Result<Call,Failure>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+            let vec0 = path;
+            let ptr0 = vec0.as_ptr().cast::<u8>();
+            let len0 = vec0.len();
+            let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
+            let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            unsafe extern "C" {
+              #[link_name = "[static]call.fetch"]
+              fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
+            wit_import3(ptr0.cast_mut(), len0, _rt::as_i64(after_ms1), _rt::as_i64(every_ms1), ptr2);
+            let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+            let result21 = match l4 {
+              0 => {
+                let e = {
+                  let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                  Call::from_handle(l5 as u32)
+                };
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l6 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l7 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len8 = l7;
+                  let bytes8 = _rt::Vec::from_raw_parts(l6.cast(), len8, len8);
+                  let l9 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l10 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len11 = l10;
+                  let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                  let l12 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l13 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base20 = l12;
+                  let len20 = l13;
+                  let mut result20 = _rt::Vec::with_capacity(len20);
+                  for i in 0..len20 {
+                    let base = base20.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e20 = {
+                      let l14 = *base.add(0).cast::<*mut u8>();
+                      let l15 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len16 = l15;
+                      let bytes16 = _rt::Vec::from_raw_parts(l14.cast(), len16, len16);
+                      let l17 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l18 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len19 = l18;
+                      let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes16),
+                        value: _rt::string_lift(bytes19),
+                      }
+                    };
+                    result20.push(e20);
+                  }
+                  _rt::cabi_dealloc(base20, len20 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes8),
+                    message: _rt::string_lift(bytes11),
+                    hints: result20,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result21
+          }
+        }
+      }
+      impl Call {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Runs a command in a container, without input and for ten minutes at most. The reply has its standard output; an exit
+        /// code other than 0 is `failed`. Needs the grant `create:pods/exec`, in the run's own namespaces too.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// let once = cluster::CallTimes { after_ms: 0, every_ms: 0 };
+        /// let call = cluster::Call::exec(&namespace, "web-0", "app", &["uptime".to_owned()], once)?;
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn exec(namespace: &str,pod: &str,container: &str,command: &[_rt::String],times: CallTimes,) -> ::core::result::Result<Call,Failure>{
+          unsafe {
+
+            #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+            #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+            let vec0 = namespace;
+            let ptr0 = vec0.as_ptr().cast::<u8>();
+            let len0 = vec0.len();
+            let vec1 = pod;
+            let ptr1 = vec1.as_ptr().cast::<u8>();
+            let len1 = vec1.len();
+            let vec2 = container;
+            let ptr2 = vec2.as_ptr().cast::<u8>();
+            let len2 = vec2.len();
+            let vec4 = command;
+            let len4 = vec4.len();
+            let layout4 = _rt::alloc::Layout::from_size_align(vec4.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+            let (result4, _cleanup4) = wit_bindgen::rt::Cleanup::new(layout4);for (i, e) in vec4.into_iter().enumerate() {
+              let base = result4.add(i * (2*::core::mem::size_of::<*const u8>()));
+              {
+                let vec3 = e;
+                let ptr3 = vec3.as_ptr().cast::<u8>();
+                let len3 = vec3.len();
+                *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len3;
+                *base.add(0).cast::<*mut u8>() = ptr3.cast_mut();
+              }
+            }
+            let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
+            let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            unsafe extern "C" {
+              #[link_name = "[static]call.exec"]
+              fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, ) { unreachable!() }
+            wit_import7(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, ptr2.cast_mut(), len2, result4, len4, _rt::as_i64(after_ms5), _rt::as_i64(every_ms5), ptr6);
+            let l8 = i32::from(*ptr6.add(0).cast::<u8>());
+            let result25 = match l8 {
+              0 => {
+                let e = {
+                  let l9 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<i32>();
+
+                  Call::from_handle(l9 as u32)
+                };
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l10 = *ptr6.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l11 = *ptr6.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len12 = l11;
+                  let bytes12 = _rt::Vec::from_raw_parts(l10.cast(), len12, len12);
+                  let l13 = *ptr6.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l14 = *ptr6.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len15 = l14;
+                  let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                  let l16 = *ptr6.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l17 = *ptr6.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base24 = l16;
+                  let len24 = l17;
+                  let mut result24 = _rt::Vec::with_capacity(len24);
+                  for i in 0..len24 {
+                    let base = base24.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e24 = {
+                      let l18 = *base.add(0).cast::<*mut u8>();
+                      let l19 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len20 = l19;
+                      let bytes20 = _rt::Vec::from_raw_parts(l18.cast(), len20, len20);
+                      let l21 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l22 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len23 = l22;
+                      let bytes23 = _rt::Vec::from_raw_parts(l21.cast(), len23, len23);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes20),
+                        value: _rt::string_lift(bytes23),
+                      }
+                    };
+                    result24.push(e24);
+                  }
+                  _rt::cabi_dealloc(base24, len24 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes12),
+                    message: _rt::string_lift(bytes15),
+                    hints: result24,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result25
+          }
+        }
+      }
+      impl Call {
+        #[allow(unused_unsafe, clippy::all)]
+        /// Takes the oldest reply, or why that request failed. None if there is nothing within the time.
+        ///
+        /// ```no_run
+        /// # use kperf_sdk::benchmark::prelude::*;
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// while let Some(reply) = call.next(0)? {
+        ///     run::report_metric("reply_size", reply.body.len() as f64, "bytes", &[]);
+        /// }
+        /// # Ok(()) }
+        /// ```
+        #[allow(async_fn_in_trait)]
+        pub fn next(&self,timeout_ms: u64,) -> ::core::result::Result<::core::option::Option<Reply>,Failure>{
+          unsafe {
+
+            #[repr(align(8))]
+            struct RetArea([::core::mem::MaybeUninit::<u8>; 24+4*::core::mem::size_of::<*const u8>()]);
+            let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
+            let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
+            #[cfg(target_arch = "wasm32")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            unsafe extern "C" {
+              #[link_name = "[method]call.next"]
+              fn wit_import1(_: i32, _: i64, _: *mut u8, );
+            }
+
+            #[cfg(not(target_arch = "wasm32"))]
+            unsafe extern "C" fn wit_import1(_: i32, _: i64, _: *mut u8, ) { unreachable!() }
+            wit_import1((self).handle() as i32, _rt::as_i64(&timeout_ms), ptr0);
+            let l2 = i32::from(*ptr0.add(0).cast::<u8>());
+            let result24 = match l2 {
+              0 => {
+                let e = {
+                  let l3 = i32::from(*ptr0.add(8).cast::<u8>());
+
+                  match l3 {
+                    0 => None,
+                    1 => {
+                      let e = {
+                        let l4 = *ptr0.add(16).cast::<i64>();
+                        let l5 = *ptr0.add(24).cast::<i64>();
+                        let l6 = *ptr0.add(32).cast::<*mut u8>();
+                        let l7 = *ptr0.add(32+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                        let len8 = l7;
+
+                        Reply{
+                          begin_ns: l4 as u64,
+                          end_ns: l5 as u64,
+                          body: <_ as From<_rt::Vec<_>>>::from(_rt::Vec::from_raw_parts(l6.cast(), len8, len8)),
+                        }
+                      };
+                      Some(e)
+                    }
+                    _ => _rt::invalid_enum_discriminant(),
+                  }
+                };
+                Ok(e)
+              }
+              1 => {
+                let e = {
+                  let l9 = *ptr0.add(8).cast::<*mut u8>();
+                  let l10 = *ptr0.add(8+1*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len11 = l10;
+                  let bytes11 = _rt::Vec::from_raw_parts(l9.cast(), len11, len11);
+                  let l12 = *ptr0.add(8+2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l13 = *ptr0.add(8+3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let len14 = l13;
+                  let bytes14 = _rt::Vec::from_raw_parts(l12.cast(), len14, len14);
+                  let l15 = *ptr0.add(8+4*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                  let l16 = *ptr0.add(8+5*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                  let base23 = l15;
+                  let len23 = l16;
+                  let mut result23 = _rt::Vec::with_capacity(len23);
+                  for i in 0..len23 {
+                    let base = base23.add(i * (4*::core::mem::size_of::<*const u8>()));
+                    let e23 = {
+                      let l17 = *base.add(0).cast::<*mut u8>();
+                      let l18 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len19 = l18;
+                      let bytes19 = _rt::Vec::from_raw_parts(l17.cast(), len19, len19);
+                      let l20 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                      let l21 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                      let len22 = l21;
+                      let bytes22 = _rt::Vec::from_raw_parts(l20.cast(), len22, len22);
+
+                      super::super::super::kperf::core::vocabulary::Label{
+                        key: _rt::string_lift(bytes19),
+                        value: _rt::string_lift(bytes22),
+                      }
+                    };
+                    result23.push(e23);
+                  }
+                  _rt::cabi_dealloc(base23, len23 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                  super::super::super::kperf::core::vocabulary::Failure{
+                    code: _rt::string_lift(bytes11),
+                    message: _rt::string_lift(bytes14),
+                    hints: result23,
+                  }
+                };
+                Err(e)
+              }
+              _ => _rt::invalid_enum_discriminant(),
+            };
+            result24
           }
         }
       }
@@ -1994,7 +2389,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -2041,7 +2436,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let tracker = Tracker::start(
         ///     &TrackerOptions::new("pods", Kind::new("v1", "Pod"), Scope::namespace(&namespace))
         ///         .milestone(Milestone::new("scheduled").when(Check::exists("/spec/nodeName")))
@@ -2142,7 +2537,7 @@ pub mod kperf {
             }
             let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]tracker.start"]
               fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2217,7 +2612,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let counts = tracker.counts();
         /// for milestone in &counts.milestones {
         ///     run::progress(&milestone.name, milestone.reached, counts.seen);
@@ -2233,7 +2628,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.counts"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2288,7 +2683,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// // Ten pods, within a minute.
         /// tracker.wait("ready", 10, 60_000)?;
         /// # Ok(()) }
@@ -2306,7 +2701,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.wait"]
               fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2377,7 +2772,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let mut pods = Vec::new();
         /// loop {
         ///     let page = tracker.objects(pods.len() as u64);
@@ -2401,7 +2796,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.objects"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2498,7 +2893,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let startup = tracker.report_latency("startup", &[], "sent", "ready", clock::RECEIVED)?;
         /// let is_fast = startup.p99_ns < 5_000_000_000;
         /// let verdict = Verdict::passed_if(is_fast, "99 % of the pods must be ready within 5 s");
@@ -2544,7 +2939,7 @@ pub mod kperf {
             let len7 = vec7.len();
             let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-latency"]
               fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2637,7 +3032,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// tracker.wait("ready", 10, 60_000)?;
         /// tracker.report_objects();
         /// # Ok(()) }
@@ -2647,7 +3042,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-objects"]
               fn wit_import0(_: i32, );
@@ -2665,7 +3060,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// tracker.stop();
         /// run::report_metric("watch_events", tracker.counts().events as f64, "objects", &[]);
         /// # Ok(()) }
@@ -2675,7 +3070,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.stop"]
               fn wit_import0(_: i32, );
@@ -2762,7 +3157,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]phase"]
             fn drop(_: i32, );
@@ -2785,7 +3180,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let profile = json!({ "version": 1, "specs": [{
         ///     "rate": 100, "duration": 5, "conns": 2, "client": 8,
         ///     "requests": [{
@@ -2812,7 +3207,7 @@ pub mod kperf {
             let len1 = vec1.len();
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]phase.start"]
               fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -2888,7 +3283,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// while !phase.ended_within(1_000)? {
         ///     run::progress("pods during the load", tracker.counts().present, 0);
         /// }
@@ -2904,7 +3299,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]phase.ended-within"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2979,7 +3374,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let outcome = phase.wait()?;
         /// if outcome.ended == "failed" {
         ///     return Err(Failure::new("load", outcome.reason));
@@ -2995,7 +3390,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]phase.wait"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3094,7 +3489,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// // The load lasts as long as the pods take to start.
         /// tracker.wait("ready", 10, 60_000)?;
         /// let outcome = phase.stop()?;
@@ -3109,7 +3504,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]phase.stop"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3246,7 +3641,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// nodes::add_pool(&nodes::Pool {
       ///     name: context.name("small"),
       ///     nodes: 10,
@@ -3290,7 +3685,7 @@ pub mod kperf {
           }
           let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.2")]
           unsafe extern "C" {
             #[link_name = "add-pool"]
             fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -3359,7 +3754,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// nodes::delete_pool(&context.name("small"))?;
       /// # Ok(()) }
       /// ```
@@ -3376,7 +3771,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.2")]
           unsafe extern "C" {
             #[link_name = "delete-pool"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -3541,7 +3936,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -3603,7 +3998,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -3622,7 +4017,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let reading = servers::Reading::start()?;
         /// # Ok(()) }
         /// ```
@@ -3636,7 +4031,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -3711,7 +4106,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let answered = reading.answered()?;
         /// let lists = answered.iter().filter(|kind| kind.verb == "LIST");
         /// let count: u64 = lists.filter_map(|kind| kind.times.last()).map(|all| all.count).sum();
@@ -3728,7 +4123,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3846,7 +4241,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// for measure in reading.measures()? {
         ///     kperf_sdk::info!("{} is {} {}", measure.name, measure.value, measure.unit);
         /// }
@@ -3862,7 +4257,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3990,7 +4385,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let probe = servers::Probe::start(100)?;
         /// # Ok(()) }
         /// ```
@@ -4004,7 +4399,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -4079,7 +4474,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// // These two seconds do not count.
         /// probe.pause(true);
         /// run::sleep(2_000)?;
@@ -4091,7 +4486,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -4109,7 +4504,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let longest = probe.found().longest_not_ready_ns as f64 / 1e9;
         /// run::report_metric("longest_outage", longest, "seconds", &[]);
         /// # Ok(()) }
@@ -4123,7 +4518,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4177,7 +4572,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// for sample in prometheus::query("sum by (job) (process_resident_memory_bytes)")? {
       ///     run::report_metric("memory", sample.value, "bytes", &sample.labels);
       /// }
@@ -4196,7 +4591,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.2")]
           unsafe extern "C" {
             #[link_name = "query"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4367,7 +4762,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -4423,7 +4818,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// // With `--files manifests`, this is manifests/pod.json.
       /// let pod: Value = serde_json::from_str(&run::read_file("pod.json")?)?;
       /// # Ok(()) }
@@ -4441,7 +4836,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4520,7 +4915,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// // Needs `--allow kubectl`.
         /// let program = run::Program::start(&["kubectl".into(), "version".into()], false)?;
         /// # Ok(()) }
@@ -4548,7 +4943,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -4623,7 +5018,7 @@ pub mod kperf {
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
-        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+        /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
         /// let end = program.wait(30_000)?;
         /// if end.exit_code != 0 {
         ///     return Err(Failure::new("kubectl", end.output));
@@ -4640,7 +5035,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -4721,7 +5116,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let began = run::now_ns();
       /// cluster::list(&Kind::new("v1", "Pod"), &Scope::namespace(&namespace))?;
       /// let took_ns = run::now_ns() - began;
@@ -4732,7 +5127,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -4749,7 +5144,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// // Ctrl-C ends the pause with a failure, which `?` passes on.
       /// run::sleep(1_000)?;
       /// # Ok(()) }
@@ -4764,7 +5159,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -4834,7 +5229,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// for round in 1..=3 {
       ///     run::sleep(100)?;
       ///     run::progress("rounds", round, 3);
@@ -4849,7 +5244,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -4865,7 +5260,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// run::describe("Starts 10 pods while 8 clients list them 100 times a second.");
       /// # Ok(()) }
       /// ```
@@ -4877,7 +5272,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -4893,7 +5288,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// run::report_fact("image", &json!("registry.k8s.io/pause:3.10").to_string());
       /// # Ok(()) }
       /// ```
@@ -4908,7 +5303,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -4924,7 +5319,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// // Users limit it with `--threshold 'throughput >= 40'`.
       /// run::report_metric("throughput", 48.5, "objects-per-second", &[("kind", "Pod").into()]);
       /// # Ok(()) }
@@ -4959,7 +5354,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -4975,7 +5370,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// // Users limit it with `--threshold 'failover p99 <= 2s'`.
       /// run::report_distribution("failover", &[], &[1_200_000_000, 900_000_000, 1_500_000_000]);
       /// # Ok(()) }
@@ -5010,7 +5405,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5029,7 +5424,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// // `lists` is the name that a load was started with.
       /// let judged = run::judge("lists", &["response p99 <= 100ms".into()], Some(&reading))?;
       /// let verdict = Verdict::passed_if(judged[0].passed, "lists must take at most 100 ms");
@@ -5066,7 +5461,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -5173,7 +5568,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let seconds = run::seconds("lists");
       /// let with_failures = seconds.iter().filter(|second| second.failed > 0).count();
       /// run::report_metric("time_with_failures", with_failures as f64, "seconds", &[]);
@@ -5192,7 +5587,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5214,7 +5609,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// run::conclude_from("lists");
       /// # Ok(()) }
       /// ```
@@ -5226,7 +5621,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5239,11 +5634,12 @@ pub mod kperf {
       }
       #[allow(unused_unsafe, clippy::all)]
       /// Adds a document that another tool writes about such a run, as that tool writes it: its name there, labels, and the
-      /// text, at most 4 MiB. Exporters that write the files of that tool write it.
+      /// text, at most 4 MiB. Exporters that write the files of that tool write it. With the label `encoding` set to
+      /// `gzip+base64` they unpack it first (since 0.1.2).
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// let summary = json!({ "pods": 10 }).to_string();
       /// run::report_document("summary", &[("job", "density").into()], &summary);
       /// # Ok(()) }
@@ -5278,7 +5674,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5294,7 +5690,7 @@ pub mod kperf {
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
-      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
       /// run::report_finding("warning", "few-pods", "10 pods are too few for a 99th percentile");
       /// # Ok(()) }
       /// ```
@@ -5312,7 +5708,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.1")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -6650,29 +7046,29 @@ pub mod exports {
     }
     #[doc(hidden)]
     #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_1_cabi{
+    macro_rules! __export_kperf_benchmark_benchmark_0_1_2_cabi{
       ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.1#wanted-grants")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.2#wanted-grants")]
         unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
           unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.1#wanted-grants")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.2#wanted-grants")]
         unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
         }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.1#run")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.2#run")]
         unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
           unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.1#run")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.2#run")]
         unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
         }
       };);
     }
     #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_1_cabi;
+    pub use __export_kperf_benchmark_benchmark_0_1_2_cabi;
 
     #[cfg_attr(target_pointer_width="64", repr(align(8)))]
     #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -9388,7 +9784,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::feedback::__export_kperf_workload_feedback_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::feedback);
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_1_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_2_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -9396,8 +9792,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7517] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xdc9\x01A\x02\x01A3\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7783] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe6;\x01A\x02\x01A3\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -9421,7 +9817,7 @@ ended-unix-us\x01\x0bresponse-ns\x01\x0aservice-ns\x01\x07failure\0\x04\0\x04pag
 e\x03\0\x02\x01r\x03\x05classs\x06statusy\x07messages\x04\0\x0ffailed-exchange\x03\
 \0\x04\x01k\x03\x01@\x03\x06reporty\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\
 \x01p\x05\x01@\x02\x06reporty\x05phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1a\
-kperf:report/samples@0.1.0\x05\x06\x01B@\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
+kperf:report/samples@0.1.0\x05\x06\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
 \0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0bapi-versions\x04ki\
 nds\x04\0\x04kind\x03\0\x04\x01r\x03\x09namespaces\x0elabel-selectors\x0efield-s\
 electors\x04\0\x05scope\x03\0\x06\x01r\x07\x04verbs\x02of\x05\x09namespaces\x04n\
@@ -9431,145 +9827,151 @@ s\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fstop-on-failur
 e\x7f\x04\0\x0cbulk-options\x03\0\x0d\x01p\x03\x01ps\x01r\x08\x07actionsw\x09suc\
 ceededw\x06failedw\x06errors\x0f\x08messages\x10\x09length-nsw\x0dachieved-rateu\
 \x04latew\x04\0\x0cbulk-outcome\x03\0\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\
-\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x15\x04\0\x11[constructor]bulk\x01\x16\
-\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x17\x07actions\x18\0\x19\x04\0\
-\x11[method]bulk.push\x01\x1a\x01j\x01\x12\x01\x01\x01@\x01\x04self\x17\0\x1b\x04\
-\0\x13[method]bulk.finish\x01\x1c\x01i\x14\x01j\x01\x1d\x01\x01\x01@\x01\x07addr\
-esss\0\x1e\x04\0\x15[static]webhook.start\x01\x1f\x01h\x14\x01@\x01\x04self\x20\0\
-s\x04\0\x1d[method]webhook.client-config\x01!\x01@\x02\x04self\x20\x02msw\x01\0\x04\
-\0\x15[method]webhook.delay\x01\"\x01@\x01\x04self\x20\0w\x04\0\x15[method]webho\
-ok.calls\x01#\x01@\x02\x04names\x06labels\x0f\0\x19\x04\0\x10create-namespace\x01\
-$\x01@\x01\x04names\0\x19\x04\0\x10delete-namespace\x01%\x01@\x02\x05names\x10\x0a\
-timeout-msw\0\x19\x04\0\x14wait-namespaces-gone\x01&\x01j\x01s\x01\x01\x01@\x01\x08\
-manifests\0'\x04\0\x06create\x01(\x04\0\x05apply\x01(\x01@\x03\x02of\x05\x09name\
-spaces\x04names\0'\x04\0\x03get\x01)\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06\
-within\x07\0*\x04\0\x04list\x01+\x01@\x06\x02of\x05\x09namespaces\x04names\x0apa\
-tch-types\x0bsubresources\x04bodys\0'\x04\0\x05patch\x01,\x01@\x03\x02of\x05\x09\
-namespaces\x04names\0\x19\x04\0\x06delete\x01-\x01@\x02\x02of\x05\x06within\x07\0\
-\x19\x04\0\x0adelete-all\x01.\x03\0\x1dkperf:benchmark/cluster@0.1.1\x05\x07\x02\
-\x03\0\x05\x04kind\x02\x03\0\x05\x05scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04pa\
-ths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06chec\
-ks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\x01\
-ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\x04\
-\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone\
--count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06eve\
-ntsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0bre\
-ceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\x07\
-\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08cap\
-tures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07tracker\x03\x01\x01r\x09\x05countw\
-\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-nsw\x07\
-mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01j\x01\x1e\x01\x01\x01@\x01\x07op\
-tions\x10\0\x1f\x04\0\x15[static]tracker.start\x01\x20\x01h\x1b\x01@\x01\x04self\
-!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\0\x01\x01\x01@\x04\x04self!\x09\
-milestones\x05countw\x0atimeout-msw\0#\x04\0\x14[method]tracker.wait\x01$\x01p\x1a\
-\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[method]tracker.objects\x01&\x01p\x03\x01\
-j\x01\x1d\x01\x01\x01@\x06\x04self!\x04names\x06labels'\x04froms\x02tos\x05clock\
-s\0(\x04\0\x1e[method]tracker.report-latency\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e\
-[method]tracker.report-objects\x01*\x04\0\x14[method]tracker.stop\x01*\x03\0\x1e\
-kperf:benchmark/tracking@0.1.1\x05\x0a\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieve\
-d-rateu\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07ou\
-tcome\x03\0\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04\
-names\x07profiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\
-\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method\
-]phase.ended-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\
-\x12[method]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x03\0\x1akper\
-f:benchmark/load@0.1.1\x05\x0b\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05\
-nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\
-\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04\
-names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.1\x05\
-\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
-\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\
-\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\
-\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\
-\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\
-\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\
-\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]\
-reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\
-\0\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01\
-@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\
-\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01\
-h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\
-\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:\
-benchmark/servers@0.1.1\x05\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\
-\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0ae\
-xpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.\
-1\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07r\
-eading\x03\0\x04\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\
-\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\
-\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0f\
-response-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01\
-j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]p\
-rogram.start\x01\x11\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeo\
-ut-msw\0\x13\x04\0\x14[method]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04\
-paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\
-\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\x19\x01@\x03\x04whats\x04donew\x05\
-totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\x04texts\x01\0\x04\0\x08describe\
-\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\x1c\x01p\x03\
-\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\x01\0\x04\0\x0dreport-metric\
-\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09values-ns\x1f\x01\0\x04\0\x13r\
-eport-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01j\x01#\x01\x01\x01@\x03\x04\
-parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\x01p\x0d\x01@\x01\x04parts\
-\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01(\x01\
-@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0freport-document\x01)\x01@\x03\
-\x08severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01*\x03\0\x19k\
-perf:benchmark/run@0.1.1\x05\x10\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\
-\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01\
-pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01\
-p\x09\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\
-\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seed\
-w\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\
-\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\
-\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\
-\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\x11\x02\x03\0\0\x0bplugin-info\x01\
-B\x04\x02\x03\x02\x01\x12\x04\0\x0bplugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08des\
-cribe\x01\x02\x04\0\x19kperf:core/identity@0.1.0\x05\x13\x02\x03\0\x0c\x08templa\
-te\x02\x03\0\x0c\x05batch\x02\x03\0\x0c\x0copen-context\x01B\x14\x02\x03\x02\x01\
-\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x14\x04\0\x08template\x03\0\x02\x02\
-\x03\x02\x01\x15\x04\0\x05batch\x03\0\x04\x02\x03\x02\x01\x16\x04\0\x0copen-cont\
-ext\x03\0\x06\x04\0\x06source\x03\x01\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\
-\x08requests\x0a\x04\0\x06opened\x03\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\
-\x04self\x0d\x05limity\0\x0e\x04\0\x13[method]source.next\x01\x0f\x01j\x01\x0c\x01\
-\x01\x01@\x02\x07context\x07\x06configs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekpe\
-rf:workload/generator@0.1.0\x05\x17\x02\x03\0\x0c\x08outcomes\x02\x03\0\x0e\x06s\
-ource\x01B\x0a\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x18\x04\
-\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\x19\x04\0\x06source\x03\0\x04\x01h\x05\x01\
-j\0\x01\x01\x01@\x02\x08requests\x06\x07results\x03\0\x07\x04\0\x07observe\x01\x08\
-\x04\0\x1dkperf:workload/feedback@0.1.0\x05\x1a\x01B\x09\x02\x03\x02\x01\x03\x04\
-\0\x07failure\x03\0\0\x02\x03\x02\x01\x19\x04\0\x06source\x03\0\x02\x01h\x03\x01\
-pw\x01j\x01\x05\x01\x01\x01@\x02\x08requests\x04\x05limity\0\x06\x04\0\x08schedu\
-le\x01\x07\x04\0\x1dkperf:workload/arrivals@0.1.0\x05\x1b\x01B\x0f\x02\x03\x02\x01\
-\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\
-\x01r\x04\x06run-ids\x04sinks\x09sink-kinds\x06labels\x04\x04\0\x0dbegin-context\
-\x03\0\x05\x01j\0\x01\x01\x01@\x02\x07context\x06\x06configs\0\x07\x04\0\x05begi\
-n\x01\x08\x01@\x01\x05batchs\0\x07\x04\0\x09intervals\x01\x09\x01ps\x01@\x01\x07\
-reports\x0a\0\x07\x04\0\x06finish\x01\x0b\x04\0\x1bkperf:report/exporter@0.1.0\x05\
-\x1c\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
-\0\x05label\x03\0\x02\x01p\x03\x01r\x05\x06run-ids\x04seedw\x0dstart-unix-usw\x07\
-dry-run\x7f\x06labels\x04\x04\0\x0brun-context\x03\0\x05\x01r\x02\x06passed\x7f\x07\
-messages\x04\0\x07verdict\x03\0\x07\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\
-\x0a\x01j\x01\x08\x01\x01\x01@\x02\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\
-\x0c\x04\0\x1fkperf:benchmark/benchmark@0.1.1\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\
-\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01\
-p\x03\x01r\x03\x07programs\x09arguments\x04\x0benvironment\x05\x04\0\x07command\x03\
-\0\x06\x01r\x03\x06number{\x08protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\
-\x02\x0bserver-hosts\x06labels\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\
-\x09\x06server\x07\x06client\x07\x05ports\x0c\x05readys\x11min-time-limit-msw\x14\
-one-client-at-a-time\x7f\x0cmesh-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08\
-run-plan\x03\0\x0d\x01kz\x01r\x08\x09arguments\x04\x06stdouts\x06stderrs\x09exit\
--code\x0f\x06signals\x09timed-out\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06outp\
-ut\x03\0\x10\x01r\x04\x04names\x05valueu\x04units\x06labels\x05\x04\0\x07reading\
-\x03\0\x12\x01j\x01\x0e\x01\x01\x01@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04\
-plan\x01\x15\x01p\x13\x01j\x01\x16\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05\
-parse\x01\x18\x04\0\x15kperf:tool/tool@0.1.0\x05\x1e\x04\0\x14kperf:sdk/everythi\
-ng\x04\0\x0b\x10\x01\0\x0aeverything\x03\0\0\0G\x09producers\x01\x0cprocessed-by\
-\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01\
+r\x03\x08begin-nsw\x06end-nsw\x04body\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\
+\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\
+\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\
+\x11[method]bulk.push\x01\x20\x01j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\
+\x13[method]bulk.finish\x01\"\x01i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\
+\x04\0\x15[static]webhook.start\x01%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[met\
+hod]webhook.client-config\x01'\x01@\x02\x04self&\x02msw\x01\0\x04\0\x15[method]w\
+ebhook.delay\x01(\x01@\x01\x04self&\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\
+\x01j\x01*\x01\x01\x01@\x02\x04paths\x05times\x16\0+\x04\0\x12[static]call.fetch\
+\x01,\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x10\x05times\x16\0\
++\x04\0\x11[static]call.exec\x01-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04\
+self.\x0atimeout-msw\00\x04\0\x11[method]call.next\x011\x01@\x02\x04names\x06lab\
+els\x0f\0\x1f\x04\0\x10create-namespace\x012\x01@\x01\x04names\0\x1f\x04\0\x10de\
+lete-namespace\x013\x01@\x02\x05names\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-nam\
+espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01\
+6\x04\0\x05apply\x016\x01@\x03\x02of\x05\x09namespaces\x04names\05\x04\0\x03get\x01\
+7\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06within\x07\08\x04\0\x04list\x019\x01\
+@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
+5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
+elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
+\x1dkperf:benchmark/cluster@0.1.2\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
+\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
+\0\x08\x01p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\
+\0\x09milestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
+\x0amilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04\
+names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07\
+presentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
+r-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07t\
+racker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
+p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01\
+j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\
+\x20\x01h\x1b\x01@\x01\x04self!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\
+\0\x01\x01\x01@\x04\x04self!\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14\
+[method]tracker.wait\x01$\x01p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[met\
+hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
+s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
+y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.2\x05\x0a\x01\
+B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
+9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
+i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
+\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
+\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
+\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
+thod]phase.stop\x01\x0c\x03\0\x1akperf:benchmark/load@0.1.2\x05\x0b\x01B\x0c\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06\
+labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\
+\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\
+\x1bkperf:benchmark/nodes@0.1.2\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failu\
+re\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-seco\
+ndsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08\
+resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01\
+p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\
+\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-\
+nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\
+\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\
+\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\
+\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]readi\
+ng.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\
+\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\
+\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[met\
+hod]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.2\x05\x0d\x01B\x0b\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\
+\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\
+\x20kperf:benchmark/prometheus@0.1.2\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\
+\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
+\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06output\
+s\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08meas\
+ured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04\
+sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06\
+second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06\
+expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\x01j\x01\x07\x01\
+\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method]program.wait\x01\
+\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\
+\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\
+\x19\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\
+\x04texts\x01\0\x04\0\x08describe\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\
+\x0breport-fact\x01\x1c\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\
+\x01\0\x04\0\x0dreport-metric\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09v\
+alues-ns\x1f\x01\0\x04\0\x13report-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01\
+j\x01#\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\
+\x01p\x0d\x01@\x01\x04parts\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\
+\0\x0dconclude-from\x01(\x01@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0f\
+report-document\x01)\x01@\x03\x08severitys\x04codes\x07messages\x01\0\x04\0\x0er\
+eport-finding\x01*\x03\0\x19kperf:benchmark/run@0.1.2\x05\x10\x01B\x12\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
+ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
+\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
+\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
+en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
+batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
+\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
+\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
+extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\
+\x11\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x12\x04\0\x0bplugin-inf\
+o\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/identity@0.\
+1.0\x05\x13\x02\x03\0\x0c\x08template\x02\x03\0\x0c\x05batch\x02\x03\0\x0c\x0cop\
+en-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
+\x14\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x15\x04\0\x05batch\x03\0\x04\x02\
+\x03\x02\x01\x16\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\x01p\x03\
+\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\0\x0b\x01\
+h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13[method\
+]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06configs\0\x10\
+\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.0\x05\x17\x02\x03\0\
+\x0c\x08outcomes\x02\x03\0\x0e\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\x07f\
+ailure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\x19\
+\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07r\
+esults\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.0\
+\x05\x1a\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x19\
+\x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
+sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
+ls@0.1.0\x05\x1b\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x04\x06run-ids\x04sinks\x09sink-\
+kinds\x06labels\x04\x04\0\x0dbegin-context\x03\0\x05\x01j\0\x01\x01\x01@\x02\x07\
+context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\x04\
+\0\x09intervals\x01\x09\x01ps\x01@\x01\x07reports\x0a\0\x07\x04\0\x06finish\x01\x0b\
+\x04\0\x1bkperf:report/exporter@0.1.0\x05\x1c\x01B\x0f\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x05\
+\x06run-ids\x04seedw\x0dstart-unix-usw\x07dry-run\x7f\x06labels\x04\x04\0\x0brun\
+-context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
+\x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
+\x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
+enchmark@0.1.2\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
+arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
+protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
+\x05\x04\0\x0cplan-context\x03\0\x0a\x01p\x09\x01r\x09\x06server\x07\x06client\x07\
+\x05ports\x0c\x05readys\x11min-time-limit-msw\x14one-client-at-a-time\x7f\x0cmes\
+h-refuseds\x0bmain-metrics\x05hints\x05\x04\0\x08run-plan\x03\0\x0d\x01kz\x01r\x08\
+\x09arguments\x04\x06stdouts\x06stderrs\x09exit-code\x0f\x06signals\x09timed-out\
+\x7f\x07clipped\x7f\x06labels\x05\x04\0\x06output\x03\0\x10\x01r\x04\x04names\x05\
+valueu\x04units\x06labels\x05\x04\0\x07reading\x03\0\x12\x01j\x01\x0e\x01\x01\x01\
+@\x02\x07context\x0b\x06configs\0\x14\x04\0\x04plan\x01\x15\x01p\x13\x01j\x01\x16\
+\x01\x01\x01@\x01\x08finished\x11\0\x17\x04\0\x05parse\x01\x18\x04\0\x15kperf:to\
+ol/tool@0.1.0\x05\x1e\x04\0\x14kperf:sdk/everything\x04\0\x0b\x10\x01\0\x0aevery\
+thing\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070.258.\
+3\x10wit-bindgen-rust\x060.61.1";
   };
   )
 }
@@ -9580,8 +9982,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 5933] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x8c-\x01A\x02\x01A\x1f\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6199] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x96/\x01A\x02\x01A\x1f\
 \x01B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04\
 codes\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07v\
 ersions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkp\
@@ -9605,7 +10007,7 @@ ended-unix-us\x01\x0bresponse-ns\x01\x0aservice-ns\x01\x07failure\0\x04\0\x04pag
 e\x03\0\x02\x01r\x03\x05classs\x06statusy\x07messages\x04\0\x0ffailed-exchange\x03\
 \0\x04\x01k\x03\x01@\x03\x06reporty\x05phasey\x05firstw\0\x06\x04\0\x04read\x01\x07\
 \x01p\x05\x01@\x02\x06reporty\x05phasey\0\x08\x04\0\x08failures\x01\x09\x03\0\x1a\
-kperf:report/samples@0.1.0\x05\x06\x01B@\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
+kperf:report/samples@0.1.0\x05\x06\x01BQ\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
 \0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0bapi-versions\x04ki\
 nds\x04\0\x04kind\x03\0\x04\x01r\x03\x09namespaces\x0elabel-selectors\x0efield-s\
 electors\x04\0\x05scope\x03\0\x06\x01r\x07\x04verbs\x02of\x05\x09namespaces\x04n\
@@ -9615,106 +10017,111 @@ s\x0frate-per-secondu\x05bursty\x09scheduled\x7f\x09in-flighty\x0fstop-on-failur
 e\x7f\x04\0\x0cbulk-options\x03\0\x0d\x01p\x03\x01ps\x01r\x08\x07actionsw\x09suc\
 ceededw\x06failedw\x06errors\x0f\x08messages\x10\x09length-nsw\x0dachieved-rateu\
 \x04latew\x04\0\x0cbulk-outcome\x03\0\x11\x04\0\x04bulk\x03\x01\x04\0\x07webhook\
-\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x15\x04\0\x11[constructor]bulk\x01\x16\
-\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x17\x07actions\x18\0\x19\x04\0\
-\x11[method]bulk.push\x01\x1a\x01j\x01\x12\x01\x01\x01@\x01\x04self\x17\0\x1b\x04\
-\0\x13[method]bulk.finish\x01\x1c\x01i\x14\x01j\x01\x1d\x01\x01\x01@\x01\x07addr\
-esss\0\x1e\x04\0\x15[static]webhook.start\x01\x1f\x01h\x14\x01@\x01\x04self\x20\0\
-s\x04\0\x1d[method]webhook.client-config\x01!\x01@\x02\x04self\x20\x02msw\x01\0\x04\
-\0\x15[method]webhook.delay\x01\"\x01@\x01\x04self\x20\0w\x04\0\x15[method]webho\
-ok.calls\x01#\x01@\x02\x04names\x06labels\x0f\0\x19\x04\0\x10create-namespace\x01\
-$\x01@\x01\x04names\0\x19\x04\0\x10delete-namespace\x01%\x01@\x02\x05names\x10\x0a\
-timeout-msw\0\x19\x04\0\x14wait-namespaces-gone\x01&\x01j\x01s\x01\x01\x01@\x01\x08\
-manifests\0'\x04\0\x06create\x01(\x04\0\x05apply\x01(\x01@\x03\x02of\x05\x09name\
-spaces\x04names\0'\x04\0\x03get\x01)\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06\
-within\x07\0*\x04\0\x04list\x01+\x01@\x06\x02of\x05\x09namespaces\x04names\x0apa\
-tch-types\x0bsubresources\x04bodys\0'\x04\0\x05patch\x01,\x01@\x03\x02of\x05\x09\
-namespaces\x04names\0\x19\x04\0\x06delete\x01-\x01@\x02\x02of\x05\x06within\x07\0\
-\x19\x04\0\x0adelete-all\x01.\x03\0\x1dkperf:benchmark/cluster@0.1.1\x05\x07\x02\
-\x03\0\x05\x04kind\x02\x03\0\x05\x05scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\
-\0\x04kind\x03\0\x04\x02\x03\x02\x01\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04pa\
-ths\x02ops\x05values\x04\0\x05check\x03\0\x08\x01p\x09\x01r\x04\x04names\x06chec\
-ks\x0a\x0bon-deletion\x7f\x08api-times\x04\0\x09milestone\x03\0\x0b\x01p\x0c\x01\
-ps\x01r\x05\x04names\x02of\x05\x06within\x07\x0amilestones\x0d\x07capture\x0e\x04\
-\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04names\x07reachedw\x04\0\x0fmilestone\
--count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07presentw\x0amilestones\x13\x06eve\
-ntsw\x0areconnectsw\x07relistsw\x04\0\x0etracker-counts\x03\0\x14\x01r\x03\x0bre\
-ceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05stamp\x03\0\x16\x01p\x17\x01r\x07\
-\x09namespaces\x04names\x03uids\x07sent-nsw\x0banswered-nsw\x06stamps\x18\x08cap\
-tures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07tracker\x03\x01\x01r\x09\x05countw\
-\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06p95-nsw\x06p99-nsw\x06max-nsw\x07\
-mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01j\x01\x1e\x01\x01\x01@\x01\x07op\
-tions\x10\0\x1f\x04\0\x15[static]tracker.start\x01\x20\x01h\x1b\x01@\x01\x04self\
-!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\0\x01\x01\x01@\x04\x04self!\x09\
-milestones\x05countw\x0atimeout-msw\0#\x04\0\x14[method]tracker.wait\x01$\x01p\x1a\
-\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[method]tracker.objects\x01&\x01p\x03\x01\
-j\x01\x1d\x01\x01\x01@\x06\x04self!\x04names\x06labels'\x04froms\x02tos\x05clock\
-s\0(\x04\0\x1e[method]tracker.report-latency\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e\
-[method]tracker.report-objects\x01*\x04\0\x14[method]tracker.stop\x01*\x03\0\x1e\
-kperf:benchmark/tracking@0.1.1\x05\x0a\x01B\x11\x02\x03\x02\x01\x03\x04\0\x07fai\
-lure\x03\0\0\x01r\x09\x04sentw\x09succeededw\x06failedw\x09length-nsw\x0dachieve\
-d-rateu\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x05endeds\x06reasons\x04\0\x07ou\
-tcome\x03\0\x02\x04\0\x05phase\x03\x01\x01i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04\
-names\x07profiles\x07runnersy\0\x06\x04\0\x13[static]phase.start\x01\x07\x01h\x04\
-\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\x0atimeout-msw\0\x09\x04\0\x1a[method\
-]phase.ended-within\x01\x0a\x01j\x01\x03\x01\x01\x01@\x01\x04self\x08\0\x0b\x04\0\
-\x12[method]phase.wait\x01\x0c\x04\0\x12[method]phase.stop\x01\x0c\x03\0\x1akper\
-f:benchmark/load@0.1.1\x05\x0b\x01B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05\
-nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\
-\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04\
-names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\x1bkperf:benchmark/nodes@0.1.1\x05\
-\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
-\x05label\x03\0\x02\x01r\x02\x0fat-most-secondsu\x05countw\x04\0\x06bucket\x03\0\
-\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08resources\x0bsubresources\x05scopes\
-\x05times\x06\x04\0\x08answered\x03\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\
-\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\
-\x05readyw\x09not-readyw\x14longest-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\
-\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]\
-reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\
-\0\x15\x04\0\x18[method]reading.answered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01\
-@\x01\x04self\x13\0\x18\x04\0\x18[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\
-\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01\
-h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\
-\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:\
-benchmark/servers@0.1.1\x05\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\
-\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0ae\
-xpressions\0\x08\x04\0\x05query\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.\
-1\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\x02\x01\x03\x04\0\x07failure\x03\
-\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07r\
-eading\x03\0\x04\x01r\x02\x09exit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\
-\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\
-\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0f\
-response-p50-nsw\x0fresponse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01\
-j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]p\
-rogram.start\x01\x11\x01h\x08\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeo\
-ut-msw\0\x13\x04\0\x14[method]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04\
-paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\
-\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\x19\x01@\x03\x04whats\x04donew\x05\
-totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\x04texts\x01\0\x04\0\x08describe\
-\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\x0breport-fact\x01\x1c\x01p\x03\
-\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\x01\0\x04\0\x0dreport-metric\
-\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09values-ns\x1f\x01\0\x04\0\x13r\
-eport-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01j\x01#\x01\x01\x01@\x03\x04\
-parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\x01p\x0d\x01@\x01\x04parts\
-\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\0\x0dconclude-from\x01(\x01\
-@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0freport-document\x01)\x01@\x03\
-\x08severitys\x04codes\x07messages\x01\0\x04\0\x0ereport-finding\x01*\x03\0\x19k\
-perf:benchmark/run@0.1.1\x05\x10\x01B\x12\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06methods\x04paths\x07headers\x02\
-\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\0\x08template\x03\0\x05\x01\
-pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\x06column\x03\0\x08\x01py\x01\
-p\x09\x01r\x08\x05county\x08template\x0a\x08path-len\x0a\x08body-len\x0a\x03tag\x07\
-\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seed\
-w\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\x02\x04\0\x0copen-context\x03\0\
-\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\x06status\x0a\x0aservice-ns\x07\
-\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\
-\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\x11\x04\04kperf:sdk/everything-w\
-ith-all-of-its-exports-removed\x04\0\x0b0\x01\0*everything-with-all-of-its-expor\
-ts-removed\x03\0\0\0G\x09producers\x01\x0cprocessed-by\x02\x0dwit-component\x070\
-.258.3\x10wit-bindgen-rust\x060.61.1";
+\x03\x01\x01r\x02\x08after-msw\x08every-msw\x04\0\x0acall-times\x03\0\x15\x01p}\x01\
+r\x03\x08begin-nsw\x06end-nsw\x04body\x17\x04\0\x05reply\x03\0\x18\x04\0\x04call\
+\x03\x01\x01i\x13\x01@\x01\x07options\x0e\0\x1b\x04\0\x11[constructor]bulk\x01\x1c\
+\x01h\x13\x01p\x0c\x01j\0\x01\x01\x01@\x02\x04self\x1d\x07actions\x1e\0\x1f\x04\0\
+\x11[method]bulk.push\x01\x20\x01j\x01\x12\x01\x01\x01@\x01\x04self\x1d\0!\x04\0\
+\x13[method]bulk.finish\x01\"\x01i\x14\x01j\x01#\x01\x01\x01@\x01\x07addresss\0$\
+\x04\0\x15[static]webhook.start\x01%\x01h\x14\x01@\x01\x04self&\0s\x04\0\x1d[met\
+hod]webhook.client-config\x01'\x01@\x02\x04self&\x02msw\x01\0\x04\0\x15[method]w\
+ebhook.delay\x01(\x01@\x01\x04self&\0w\x04\0\x15[method]webhook.calls\x01)\x01i\x1a\
+\x01j\x01*\x01\x01\x01@\x02\x04paths\x05times\x16\0+\x04\0\x12[static]call.fetch\
+\x01,\x01@\x05\x09namespaces\x03pods\x09containers\x07command\x10\x05times\x16\0\
++\x04\0\x11[static]call.exec\x01-\x01h\x1a\x01k\x19\x01j\x01/\x01\x01\x01@\x02\x04\
+self.\x0atimeout-msw\00\x04\0\x11[method]call.next\x011\x01@\x02\x04names\x06lab\
+els\x0f\0\x1f\x04\0\x10create-namespace\x012\x01@\x01\x04names\0\x1f\x04\0\x10de\
+lete-namespace\x013\x01@\x02\x05names\x10\x0atimeout-msw\0\x1f\x04\0\x14wait-nam\
+espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01\
+6\x04\0\x05apply\x016\x01@\x03\x02of\x05\x09namespaces\x04names\05\x04\0\x03get\x01\
+7\x01j\x01\x10\x01\x01\x01@\x02\x02of\x05\x06within\x07\08\x04\0\x04list\x019\x01\
+@\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
+5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
+elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
+\x1dkperf:benchmark/cluster@0.1.2\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
+\x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
+\0\x08\x01p\x09\x01r\x04\x04names\x06checks\x0a\x0bon-deletion\x7f\x08api-times\x04\
+\0\x09milestone\x03\0\x0b\x01p\x0c\x01ps\x01r\x05\x04names\x02of\x05\x06within\x07\
+\x0amilestones\x0d\x07capture\x0e\x04\0\x0ftracker-options\x03\0\x0f\x01r\x02\x04\
+names\x07reachedw\x04\0\x0fmilestone-count\x03\0\x11\x01p\x12\x01r\x06\x04seenw\x07\
+presentw\x0amilestones\x13\x06eventsw\x0areconnectsw\x07relistsw\x04\0\x0etracke\
+r-counts\x03\0\x14\x01r\x03\x0breceived-nsw\x0bapi-unix-usw\x05exact\x7f\x04\0\x05\
+stamp\x03\0\x16\x01p\x17\x01r\x07\x09namespaces\x04names\x03uids\x07sent-nsw\x0b\
+answered-nsw\x06stamps\x18\x08captures\x0e\x04\0\x07tracked\x03\0\x19\x04\0\x07t\
+racker\x03\x01\x01r\x09\x05countw\x07missingw\x06min-nsw\x06p50-nsw\x06p90-nsw\x06\
+p95-nsw\x06p99-nsw\x06max-nsw\x07mean-nsu\x04\0\x07latency\x03\0\x1c\x01i\x1b\x01\
+j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x01\
+\x20\x01h\x1b\x01@\x01\x04self!\0\x15\x04\0\x16[method]tracker.counts\x01\"\x01j\
+\0\x01\x01\x01@\x04\x04self!\x09milestones\x05countw\x0atimeout-msw\0#\x04\0\x14\
+[method]tracker.wait\x01$\x01p\x1a\x01@\x02\x04self!\x06offsetw\0%\x04\0\x17[met\
+hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
+s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
+y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.2\x05\x0a\x01\
+B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
+9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
+i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
+\x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
+\x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
+\x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
+thod]phase.stop\x01\x0c\x03\0\x1akperf:benchmark/load@0.1.2\x05\x0b\x01B\x0c\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06\
+labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\
+\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\
+\x1bkperf:benchmark/nodes@0.1.2\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failu\
+re\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-seco\
+ndsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08\
+resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01\
+p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\
+\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-\
+nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\
+\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\
+\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\
+\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]readi\
+ng.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\
+\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\
+\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[met\
+hod]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.2\x05\x0d\x01B\x0b\x02\
+\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
+\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\
+\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\
+\x20kperf:benchmark/prometheus@0.1.2\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\
+\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
+\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06output\
+s\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08meas\
+ured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04\
+sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06\
+second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06\
+expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\x01j\x01\x07\x01\
+\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method]program.wait\x01\
+\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\
+\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\
+\x19\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\
+\x04texts\x01\0\x04\0\x08describe\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\
+\x0breport-fact\x01\x1c\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\
+\x01\0\x04\0\x0dreport-metric\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09v\
+alues-ns\x1f\x01\0\x04\0\x13report-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01\
+j\x01#\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\
+\x01p\x0d\x01@\x01\x04parts\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\
+\0\x0dconclude-from\x01(\x01@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0f\
+report-document\x01)\x01@\x03\x08severitys\x04codes\x07messages\x01\0\x04\0\x0er\
+eport-finding\x01*\x03\0\x19kperf:benchmark/run@0.1.2\x05\x10\x01B\x12\x02\x03\x02\
+\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
+ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
+\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
+\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
+en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
+batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
+\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
+\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
+extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\
+\x11\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\x0b0\x01\0\
+*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cproce\
+ssed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

@@ -107,6 +107,11 @@ impl Client {
         self.send(Method::POST, path, Some(object))
     }
 
+    /// A merge patch.
+    pub fn merge(&self, path: &str, patch: &Value) -> anyhow::Result<Answer> {
+        self.send(Method::PATCH, path, Some(patch))
+    }
+
     /// DELETE of a path.
     pub fn delete(&self, path: &str) -> anyhow::Result<Answer> {
         self.send(Method::DELETE, path, None)
@@ -165,10 +170,14 @@ impl Client {
         if let Some(token) = &self.token {
             request = request.header("authorization", token);
         }
+        let media = match method {
+            Method::PATCH => "application/merge-patch+json",
+            _ => "application/json",
+        };
         let what = || format!("{method} {path}");
         let mut response = match body {
             Some(body) => {
-                let request = request.header("content-type", "application/json");
+                let request = request.header("content-type", media);
                 self.agent.run(request.body(body.to_string())?)
             }
             None => self.agent.run(request.body(())?),

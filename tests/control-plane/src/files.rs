@@ -3,7 +3,6 @@
 use std::{
     hash::{BuildHasher as _, RandomState},
     path::{Path, PathBuf},
-    time::Duration,
 };
 
 use anyhow::Context as _;
@@ -24,7 +23,7 @@ pub(crate) struct Files {
 
 impl Files {
     /// Makes the folder and everything in it that does not depend on a port.
-    pub(crate) fn create(kubevirt: bool, pod_start: Duration) -> anyhow::Result<Self> {
+    pub(crate) fn create(options: &crate::Options) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix("kperf-control-plane-")
             .tempdir()
@@ -37,8 +36,13 @@ impl Files {
         let server = files.authority.server()?;
         let mut stages = include_str!("stages.yaml")
             .replace("POD_LOG", &files.pod_log().display().to_string())
-            .replace("POD_START_MS", &pod_start.as_millis().to_string());
-        if kubevirt {
+            .replace("POD_START_MS", &options.pod_start.as_millis().to_string());
+        if options.commands {
+            stages.push_str(
+                "---\n{apiVersion: kwok.x-k8s.io/v1alpha1, kind: ClusterExec, metadata: {name: all}, spec: {execs: [local: {}]}}\n",
+            );
+        }
+        if options.kubevirt {
             stages.push_str("---\n");
             stages.push_str(kubevirt::STAGES);
         }

@@ -13,6 +13,7 @@ pub struct Options {
     pub(crate) seed: Seed,
     pub(crate) deadline: Duration,
     pub(crate) kubevirt: bool,
+    pub(crate) commands: bool,
     pub(crate) pod_start: Duration,
     pub(crate) own: bool,
 }
@@ -27,6 +28,7 @@ impl Options {
             seed: Seed::default(),
             deadline: Duration::from_secs(180),
             kubevirt: false,
+            commands: false,
             pod_start: Duration::ZERO,
             own: false,
         }
@@ -68,6 +70,12 @@ impl Options {
     pub fn kubevirt(mut self) -> Self {
         self.kubevirt = true;
         self.with(Component::Kwok)
+    }
+
+    /// Commands in virtual pods run on this machine.
+    pub fn commands(mut self) -> Self {
+        self.commands = true;
+        self.own().with(Component::Kwok)
     }
 
     /// How long pods take to start once they have a node; no time unless told.

@@ -45,7 +45,7 @@ impl Running {
     /// Starts everything and waits until it can be used.
     pub(crate) fn start(programs: Programs, options: Options) -> anyhow::Result<Self> {
         let deadline = Instant::now() + options.deadline;
-        let files = Files::create(options.kubevirt, options.pod_start)?;
+        let files = Files::create(&options)?;
         let group = ProcessGroup::start(files.folder())?;
         let (etcd, etcd_port) = start_etcd(&programs, &files, &group, deadline)?;
         let (api_server, port, url, client) = {

@@ -9,7 +9,7 @@ use wit_bindgen_rust::Opts;
 use wit_component::StringEncoding;
 use wit_parser::{PackageId, Resolve};
 
-use crate::manual;
+use crate::{manual, optional};
 
 /// One set of types serves all worlds. A plugin becomes a component of one world through the export macro that it uses.
 const EVERYTHING: &str = "
@@ -20,25 +20,25 @@ const EVERYTHING: &str = "
         import kperf:workload/data@0.1.0;
         import kperf:report/sink@0.1.0;
         import kperf:report/samples@0.1.0;
-        import kperf:benchmark/cluster@0.1.1;
-        import kperf:benchmark/tracking@0.1.1;
-        import kperf:benchmark/load@0.1.1;
-        import kperf:benchmark/nodes@0.1.1;
-        import kperf:benchmark/servers@0.1.1;
-        import kperf:benchmark/prometheus@0.1.1;
-        import kperf:benchmark/run@0.1.1;
+        import kperf:benchmark/cluster@0.1.2;
+        import kperf:benchmark/tracking@0.1.2;
+        import kperf:benchmark/load@0.1.2;
+        import kperf:benchmark/nodes@0.1.2;
+        import kperf:benchmark/servers@0.1.2;
+        import kperf:benchmark/prometheus@0.1.2;
+        import kperf:benchmark/run@0.1.2;
         export kperf:core/identity@0.1.0;
         export kperf:workload/generator@0.1.0;
         export kperf:workload/feedback@0.1.0;
         export kperf:workload/arrivals@0.1.0;
         export kperf:report/exporter@0.1.0;
-        export kperf:benchmark/benchmark@0.1.1;
+        export kperf:benchmark/benchmark@0.1.2;
         export kperf:tool/tool@0.1.0;
     }
 ";
 
 /// Begins the part of C's bindings that is about an object file.
-const LINKED: &[u8] = b"\n// Ensure that the *_component_type.o object is linked in";
+const LINKED: &str = "\n// Ensure that the *_component_type.o object is linked in";
 
 /// Worlds of `kperf:plugin` that a plugin can be built for.
 const WORLDS: [&str; 7] = [
@@ -69,7 +69,7 @@ pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     for example in EXAMPLES {
         let folder = format!("examples/languages/{example}");
         for (name, contents) in bindings(resolve.clone(), package, example)? {
-            files.push((format!("{folder}/{name}"), contents));
+            files.push((format!("{folder}/{name}"), contents.into_bytes()));
         }
     }
     files.push(("sdk/src/bindings/generated.rs".to_owned(), rust(resolve)?));
@@ -96,11 +96,17 @@ fn bindings(
     mut resolve: Resolve,
     package: PackageId,
     example: &str,
-) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
+) -> anyhow::Result<Vec<(String, String)>> {
     let (language, name) = example
         .split_once('-')
         .ok_or_else(|| anyhow::anyhow!("{example} names no world"))?;
-    let world = resolve.select_world(&[package], Some(name))?;
+    let has_options = name == "generator";
+    let largest = if has_options {
+        "reactive-replay-generator"
+    } else {
+        name
+    };
+    let world = resolve.select_world(&[package], Some(largest))?;
     let mut generator: Box<dyn WorldGenerator> = if language == "go" {
         let options = wit_bindgen_go::Opts {
             // The example's name, which `plugin new` replaces.
@@ -112,19 +118,28 @@ fn bindings(
         let options = wit_bindgen_c::Opts {
             // `plugin component` adds the world.
             no_object_file: true,
+            rename_world: Some(name.to_owned()),
             ..Default::default()
         };
         options.build()
     };
     let mut written = Files::default();
     generator.generate(&mut resolve, world, &mut written)?;
-    let files = written.iter().map(|(name, text)| {
+    let mut files = Vec::new();
+    for (name, text) in written.iter() {
+        let text = str::from_utf8(text)?;
         // C names an object with the world, which `plugin component` makes unnecessary.
-        let end = text.windows(LINKED.len()).position(|part| part == LINKED);
-        let text = text.get(..end.unwrap_or(text.len())).unwrap_or_default();
-        (name.to_owned(), text.to_vec())
-    });
-    Ok(files.collect())
+        let text = text.split_once(LINKED).map_or(text, |(before, _)| before);
+        match name {
+            "generator.c" => files.push((name.to_owned(), optional::in_c(text))),
+            "wit_exports/wit_exports.go" if has_options => {
+                let split = optional::in_go(text);
+                files.extend(split.ok_or_else(|| anyhow::anyhow!("{name} has no imports"))?);
+            }
+            _ => files.push((name.to_owned(), text.to_owned())),
+        }
+    }
+    Ok(files)
 }
 
 fn rust(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {

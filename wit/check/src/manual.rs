@@ -11,7 +11,7 @@ const EXAMPLES: &str = include_str!("../examples.md");
 /// Hidden lines before an example. They declare the variables that examples use.
 const SURROUNDINGS: &str = "\
 # use kperf_sdk::benchmark::prelude::*;
-# fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, tracker: Tracker, \
+# fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, \
 phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {";
 
 /// Adds its example to the description of each function that a benchmark calls.

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.1
+//     kperf:benchmark@0.1.2
 //     kperf:workload@0.1.0
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -104,7 +104,7 @@ type BulkOutcome struct {
 	Late uint64
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [resource-drop]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
 // Many changes at a pace. The host paces, sends, retries (429, 5xx with Retry-After) and measures.
@@ -148,7 +148,7 @@ func BulkFromBorrowHandle(handleValue int32) *Bulk {
 	return &Bulk{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [resource-drop]webhook
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [resource-drop]webhook
 func resourceDropWebhook(handle int32)
 
 // A webhook that this machine answers, to find out what a slow one does: it allows every change, and converts custom
@@ -194,7 +194,71 @@ func WebhookFromBorrowHandle(handleValue int32) *Webhook {
 	return &Webhook{handle}
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 create-namespace
+// When a call is made. Since 0.1.2.
+type CallTimes struct {
+	// From now to the first time.
+	AfterMs uint64
+	// From the beginning of one time to that of the next, at least 100; 0 = only once.
+	EveryMs uint64
+}
+
+// What a call brought. Since 0.1.2.
+type Reply struct {
+	// When the request was sent, in nanoseconds from the start of the run.
+	BeginNs uint64
+	// When its answer was whole.
+	EndNs uint64
+	// At most 8 MiB; of `/metrics` 64 MiB.
+	Body []uint8
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [resource-drop]call
+func resourceDropCall(handle int32)
+
+// A request whose answer is no object. The host sends it while the benchmark goes on, without retries, and keeps the
+// replies; 64 are under way at most. Dropping it ends it. Failure code besides those above: `too-many` (20 000 may be
+// open). Since 0.1.2.
+type Call struct {
+	handle *witRuntime.Handle
+}
+
+func (self *Call) TakeHandle() int32 {
+	return self.handle.Take()
+}
+
+func (self *Call) SetHandle(handle int32) {
+	self.handle.Set(handle)
+}
+
+func (self *Call) Handle() int32 {
+	return self.handle.Use()
+}
+
+func (self *Call) Drop() {
+	handle := self.handle.TakeOrNil()
+	if handle != 0 {
+		resourceDropCall(handle)
+	}
+}
+
+func CallFromOwnHandle(handleValue int32) *Call {
+	handle := witRuntime.MakeHandle(handleValue)
+	value := &Call{handle}
+	runtime.AddCleanup(value, func(_ int) {
+		handleValue := handle.TakeOrNil()
+		if handleValue != 0 {
+			resourceDropCall(handleValue)
+		}
+	}, 0)
+	return value
+}
+
+func CallFromBorrowHandle(handleValue int32) *Call {
+	handle := witRuntime.MakeHandle(handleValue)
+	return &Call{handle}
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.2 create-namespace
 func wasm_import_create_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr)
 
 func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -247,7 +311,7 @@ func CreateNamespace(name string, labels []kperf_core_vocabulary.Label) witTypes
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 delete-namespace
+//go:wasmimport kperf:benchmark/cluster@0.1.2 delete-namespace
 func wasm_import_delete_namespace(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -284,7 +348,7 @@ func DeleteNamespace(name string) witTypes.Result[witTypes.Unit, kperf_core_voca
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 wait-namespaces-gone
+//go:wasmimport kperf:benchmark/cluster@0.1.2 wait-namespaces-gone
 func wasm_import_wait_namespaces_gone(arg0 uintptr, arg1 uint32, arg2 int64, arg3 uintptr)
 
 func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -331,7 +395,7 @@ func WaitNamespacesGone(names []string, timeoutMs uint64) witTypes.Result[witTyp
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 create
+//go:wasmimport kperf:benchmark/cluster@0.1.2 create
 func wasm_import_create(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -369,7 +433,7 @@ func Create(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 apply
+//go:wasmimport kperf:benchmark/cluster@0.1.2 apply
 func wasm_import_apply(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -407,7 +471,7 @@ func Apply(manifest string) witTypes.Result[string, kperf_core_vocabulary.Failur
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 get
+//go:wasmimport kperf:benchmark/cluster@0.1.2 get
 func wasm_import_get(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -451,7 +515,7 @@ func Get(of Kind, namespace string, name string) witTypes.Result[string, kperf_c
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 list
+//go:wasmimport kperf:benchmark/cluster@0.1.2 list
 func wasm_import_list(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary.Failure] {
@@ -503,7 +567,7 @@ func List(of Kind, within Scope) witTypes.Result[[]string, kperf_core_vocabulary
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 patch
+//go:wasmimport kperf:benchmark/cluster@0.1.2 patch
 func wasm_import_patch(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr, arg11 uint32, arg12 uintptr, arg13 uint32, arg14 uintptr)
 
 func Patch(of Kind, namespace string, name string, patchType string, subresource string, body string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -553,7 +617,7 @@ func Patch(of Kind, namespace string, name string, patchType string, subresource
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 delete
+//go:wasmimport kperf:benchmark/cluster@0.1.2 delete
 func wasm_import_delete(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr)
 
 func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -596,7 +660,7 @@ func Delete(of Kind, namespace string, name string) witTypes.Result[witTypes.Uni
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 delete-all
+//go:wasmimport kperf:benchmark/cluster@0.1.2 delete-all
 func wasm_import_delete_all(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 uintptr, arg9 uint32, arg10 uintptr)
 
 func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -641,7 +705,7 @@ func DeleteAll(of Kind, within Scope) witTypes.Result[witTypes.Unit, kperf_core_
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [constructor]bulk
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [constructor]bulk
 func wasm_import_constructor_bulk(arg0 uintptr, arg1 uint32, arg2 float64, arg3 int32, arg4 int32, arg5 int32, arg6 int32) int32
 
 func MakeBulk(options BulkOptions) *Bulk {
@@ -667,7 +731,7 @@ func MakeBulk(options BulkOptions) *Bulk {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [method]bulk.push
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]bulk.push
 func wasm_import_method_bulk_push(arg0 int32, arg1 uintptr, arg2 uint32, arg3 uintptr)
 
 func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -753,7 +817,7 @@ func (self *Bulk) Push(actions []Action) witTypes.Result[witTypes.Unit, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [method]bulk.finish
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]bulk.finish
 func wasm_import_method_bulk_finish(arg0 int32, arg1 uintptr)
 
 func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Failure] {
@@ -804,7 +868,7 @@ func (self *Bulk) Finish() witTypes.Result[BulkOutcome, kperf_core_vocabulary.Fa
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [static]webhook.start
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [static]webhook.start
 func wasm_import_static_webhook_start(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabulary.Failure] {
@@ -841,7 +905,7 @@ func WebhookStart(address string) witTypes.Result[*Webhook, kperf_core_vocabular
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [method]webhook.client-config
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]webhook.client-config
 func wasm_import_method_webhook_client_config(arg0 int32, arg1 uintptr)
 
 func (self *Webhook) ClientConfig() string {
@@ -856,7 +920,7 @@ func (self *Webhook) ClientConfig() string {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [method]webhook.delay
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]webhook.delay
 func wasm_import_method_webhook_delay(arg0 int32, arg1 int64)
 
 func (self *Webhook) Delay(ms uint64) {
@@ -865,12 +929,149 @@ func (self *Webhook) Delay(ms uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/cluster@0.1.1 [method]webhook.calls
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]webhook.calls
 func wasm_import_method_webhook_calls(arg0 int32) int64
 
 func (self *Webhook) Calls() uint64 {
 
 	result := wasm_import_method_webhook_calls((self).Handle())
 	return uint64(result)
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [static]call.fetch
+func wasm_import_static_call_fetch(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64, arg4 uintptr)
+
+func CallFetch(path string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(path))
+	pinner.Pin(utf8)
+	wasm_import_static_call_fetch(uintptr(utf8), uint32(len(path)), int64((times).AfterMs), int64((times).EveryMs), returnArea)
+	var result3 witTypes.Result[*Call, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result3 = witTypes.Ok[*Call, kperf_core_vocabulary.Failure](CallFromOwnHandle(int32(uintptr(*(*int32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))))
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value1, Value: value2})
+		}
+
+		result3 = witTypes.Err[*Call, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value0, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result4 := result3
+	return result4
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [static]call.exec
+func wasm_import_static_call_exec(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32, arg6 uintptr, arg7 uint32, arg8 int64, arg9 int64, arg10 uintptr)
+
+func CallExec(namespace string, pod string, container string, command []string, times CallTimes) witTypes.Result[*Call, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(namespace))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(pod))
+	pinner.Pin(utf80)
+	utf81 := unsafe.Pointer(unsafe.StringData(container))
+	pinner.Pin(utf81)
+	slice := command
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(2*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(2*4))
+		utf82 := unsafe.Pointer(unsafe.StringData(element))
+		pinner.Pin(utf82)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len(element)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf82)))
+
+	}
+
+	wasm_import_static_call_exec(uintptr(utf8), uint32(len(namespace)), uintptr(utf80), uint32(len(pod)), uintptr(utf81), uint32(len(container)), uintptr(result), length, int64((times).AfterMs), int64((times).EveryMs), returnArea)
+	var result7 witTypes.Result[*Call, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result7 = witTypes.Ok[*Call, kperf_core_vocabulary.Failure](CallFromOwnHandle(int32(uintptr(*(*int32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))))
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result6 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value4 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value5 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result6 = append(result6, kperf_core_vocabulary.Label{Key: value4, Value: value5})
+		}
+
+		result7 = witTypes.Err[*Call, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value3, Hints: result6})
+	default:
+		panic("unreachable")
+	}
+	result8 := result7
+	return result8
+
+}
+
+//go:wasmimport kperf:benchmark/cluster@0.1.2 [method]call.next
+func wasm_import_method_call_next(arg0 int32, arg1 int64, arg2 uintptr)
+
+func (self *Call) Next(timeoutMs uint64) witTypes.Result[witTypes.Option[Reply], kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (24 + 4*4), 8))
+	wasm_import_method_call_next((self).Handle(), int64(timeoutMs), returnArea)
+	var result4 witTypes.Result[witTypes.Option[Reply], kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+		var option witTypes.Option[Reply]
+		switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))) {
+		case 0:
+
+			option = witTypes.None[Reply]()
+		case 1:
+			value := unsafe.Slice((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 32))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (32 + 1*4))))
+
+			option = witTypes.Some[Reply](Reply{BeginNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 16))), EndNs: uint64(*(*int64)(unsafe.Add(unsafe.Pointer(returnArea), 24))), Body: value})
+		default:
+			panic("unreachable")
+		}
+
+		result4 = witTypes.Ok[witTypes.Option[Reply], kperf_core_vocabulary.Failure](option)
+	case 1:
+		value0 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 8))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 1*4))))
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 2*4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 3*4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 5*4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (8 + 4*4))))), index*(4*4))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value2, Value: value3})
+		}
+
+		result4 = witTypes.Err[witTypes.Option[Reply], kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value0, Message: value1, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result5 := result4
+	return result5
 
 }

@@ -12,6 +12,7 @@ use crate::access::{
     policy::{ANY_LABELS, Denied, IMPERSONATE, Own, Policy, decide},
     run::RunId,
 };
+use crate::api::{ApiFailure, Code};
 
 /// Most grants, and most paths, that are noted as missing.
 const MAX_NOTED: usize = 2048;
@@ -147,6 +148,21 @@ impl Gate {
             noted.grants.insert((**missing).clone());
         }
         Ok(())
+    }
+
+    /// Decides about a benchmark's read of a path with its query.
+    pub(crate) fn decide_path(&self, path: &str) -> Result<(), ApiFailure> {
+        match Asked::of("GET", path) {
+            Asked::Resource(request) => Ok(self.decide(&request)?),
+            Asked::Fact => Ok(()),
+            Asked::Other if path == "/metrics" && self.trusts_bundled => Ok(()),
+            Asked::Other => {
+                let message = format!(
+                    "the run may not read {path:?}; no grant can allow a path of this kind"
+                );
+                Err(ApiFailure::own(Code::Denied, message))
+            }
+        }
     }
 
     /// Refuses a request that the grants of its load do not cover.

@@ -24,6 +24,8 @@ use crate::{
 
 /// Most retries of a change whose object another client changes meanwhile. The API server makes as many.
 const OVERTAKEN: u32 = 5;
+/// KubeVirt passes on conflicts with its own controllers when volumes change. Its clients try 15 times.
+const VOLUME_OVERTAKEN: u32 = 14;
 
 /// What is done with an object; `Get` changes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -171,6 +173,7 @@ impl Session {
     pub(crate) async fn perform(&self, operation: &Operation) -> Result<Performed, ApiFailure> {
         let stop = self.stop();
         let mut overtaken = 0;
+        let is_of_volume = matches!(&*operation.subresource, "addvolume" | "removevolume");
         loop {
             if stop.is_stopped() {
                 return Err(ApiFailure::interrupted());
@@ -181,9 +184,14 @@ impl Session {
                 ready = self.prepare(operation) => ready?,
             };
             let mut performed = self.carry_out(&ready).await;
-            let is_overtaken = ready.is_pinned
-                && matches!(&performed.result, Err(failure) if failure.code == Code::Conflict);
-            if !is_overtaken || overtaken == OVERTAKEN {
+            let most = match (is_of_volume, ready.is_pinned) {
+                (true, _) => VOLUME_OVERTAKEN,
+                (_, true) => OVERTAKEN,
+                _ => 0,
+            };
+            let is_overtaken =
+                matches!(&performed.result, Err(failure) if failure.code == Code::Conflict);
+            if !is_overtaken || overtaken >= most {
                 performed.retries += overtaken;
                 return Ok(performed);
             }

@@ -4,7 +4,7 @@ use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
 
 pub use crate::v0_1::kperf::benchmark::cluster::{
-    Action, BulkOptions, BulkOutcome, Kind, Operation, Scope,
+    Action, BulkOptions, BulkOutcome, CallTimes, Kind, Operation, Reply, Scope,
 };
 use crate::{
     Label,
@@ -31,6 +31,10 @@ host_functions! {
     also {
         bulk(options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure>;
         webhook(address: String) -> Result<Box<dyn WebhookHandle>, Failure>;
+        fetch(path: String, times: CallTimes) -> Result<OpenCall, Failure>;
+        exec(
+            namespace: String, pod: String, container: String, command: Vec<String>, times: CallTimes,
+        ) -> Result<OpenCall, Failure>;
     }
 }
 
@@ -113,6 +117,51 @@ impl cluster::HostWebhook for Guest {
 
     async fn drop(&mut self, webhook: Resource<OpenWebhook>) -> wasmtime::Result<()> {
         self.table.delete(webhook)?;
+        Ok(())
+    }
+}
+
+/// A call that is dropped must stop sending requests.
+#[async_trait]
+pub trait CallHandle: Send {
+    async fn next(&mut self, timeout_ms: u64) -> Result<Option<Reply>, Failure>;
+}
+
+pub type OpenCall = Box<dyn CallHandle>;
+
+impl cluster::HostCall for Guest {
+    async fn fetch(
+        &mut self,
+        path: String,
+        times: CallTimes,
+    ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
+        let call = self.host()?.fetch(path, times).await;
+        self.give(call)
+    }
+
+    async fn exec(
+        &mut self,
+        namespace: String,
+        pod: String,
+        container: String,
+        command: Vec<String>,
+        times: CallTimes,
+    ) -> wasmtime::Result<Result<Resource<OpenCall>, Failure>> {
+        let host = self.host()?;
+        let call = host.exec(namespace, pod, container, command, times).await;
+        self.give(call)
+    }
+
+    async fn next(
+        &mut self,
+        call: Resource<OpenCall>,
+        timeout_ms: u64,
+    ) -> wasmtime::Result<Result<Option<Reply>, Failure>> {
+        Ok(self.opened(&call)?.next(timeout_ms).await)
+    }
+
+    async fn drop(&mut self, call: Resource<OpenCall>) -> wasmtime::Result<()> {
+        self.table.delete(call)?;
         Ok(())
     }
 }

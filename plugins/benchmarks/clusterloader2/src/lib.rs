@@ -17,6 +17,7 @@
 //! | metric, its unit | `prometheus_query`: an answer of `GenericPrometheusQuery` | `measurement` (its `metricName`), `test`, `query`, and its dimensions |
 //! | metric, `seconds` | `prometheus_latency`: percentiles of `NetworkProgrammingLatency`, `InClusterNetworkLatency`, `DnsLookupLatency` and others | `measurement`, `test`, `quantile` |
 //! | metric, `cores` and `bytes` | `system_pod_cpu`, `system_pod_memory` of `TestMetrics` | `measurement`, `test`, `container`, `quantile` |
+//! | metric, its unit | `network_performance` of `NetworkPerformanceMetrics` | `method`, `measurement`, `test`, `metric`, `value` |
 //! | metric, `seconds` | `case`: when a measurement of a step ended, counted from the start of the step, for JUnit | `case` (its name there), `test` |
 //! | metric, `ratio` and `seconds` | `api_availability`, `api_unavailable` (the longest time) of `APIAvailability` | `measurement`, `test` |
 //! | distribution | of `JobLifecycleLatency`, `ResourceClaimAllocationLatency` and `ServiceCreationLatency`, by ClusterLoader2's names | `method`, `measurement`, `test` |
@@ -59,9 +60,18 @@ impl Benchmark for ClusterLoader2 {
 
     fn wanted_grants() -> Vec<String> {
         // Templates may create and watch objects of any kind. `*:*.*` does not cover secrets and RBAC.
-        ["*:*.*", "*:secrets", "*:*.rbac.authorization.k8s.io"]
+        let objects = ["*:*.*", "*:secrets", "*:*.rbac.authorization.k8s.io"];
+        // Measurements ask kubelets and the control plane, and call services from pods of their own.
+        let calls = [
+            "get:nodes/proxy",
+            "get:pods/proxy@kube-system",
+            "create:pods/exec@cluster-loader",
+        ];
+        objects
+            .into_iter()
+            .chain(calls)
             .map(str::to_owned)
-            .to_vec()
+            .collect()
     }
 
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
@@ -74,6 +84,10 @@ impl Benchmark for ClusterLoader2 {
             run::report_finding("warning", "not-measured", note);
         }
         measurements::prometheus::note_missing(&test)?;
+        measurements::note_login(&test);
+        if test.delete_stale_namespaces {
+            note_stale_namespaces();
+        }
         if context.dry_run {
             for line in dry_run::describe(&test, context.seed)? {
                 run::progress(&line, 0, 0);
@@ -96,6 +110,27 @@ fn default_prefix(run_id: &str) -> String {
         letters.get(at as usize).map(|&letter| char::from(letter))
     });
     format!("test-{}", drawn.collect::<String>())
+}
+
+/// ClusterLoader2 would delete namespaces that are named like `test-abc123-1`.
+fn note_stale_namespaces() {
+    let is_stale = |namespace: &String| {
+        let namespace: Value = serde_json::from_str(namespace).unwrap_or_default();
+        let name = namespace.pointer("/metadata/name").and_then(Value::as_str);
+        let parts: Vec<&str> = name.unwrap_or_default().split('-').collect();
+        matches!(parts[..], ["test", _, number] if number.parse::<u64>().is_ok())
+    };
+    let stale = match cluster::list(&Kind::new("v1", "Namespace"), &Scope::everywhere()) {
+        Ok(all) => match all.into_iter().filter(is_stale).count() {
+            0 => return,
+            count => format!("{count} namespaces of earlier tests stay"),
+        },
+        Err(failure) => failure.message,
+    };
+    let message = format!(
+        "namespace.deleteStaleNamespaces is not done, as a run deletes only what is its own: {stale}"
+    );
+    run::report_finding("warning", "test-config", &message);
 }
 
 fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {

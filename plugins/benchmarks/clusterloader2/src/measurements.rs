@@ -6,11 +6,13 @@ pub mod api_calls;
 mod availability;
 mod claims;
 mod conditions;
+mod control_plane;
 pub mod controlled_pods;
 mod exec;
 mod finished_jobs;
 mod job_latency;
 pub mod limits;
+mod network;
 mod network_policies;
 mod nodes;
 mod ooms;
@@ -34,6 +36,7 @@ use crate::cl2::decode::{Fields, UnknownKeys, invalid};
 use crate::cl2::source::Sources;
 use crate::execute::{self, Execution, Kept, Trouble};
 
+pub(crate) use control_plane::note_login;
 pub(crate) use nodes::takes_pods;
 
 #[derive(Clone, Debug)]
@@ -65,12 +68,17 @@ pub enum Task {
     LeftOut {
         is_waited_for: bool,
     },
+    Network(network::Task),
     NetworkPolicies(network_policies::Task),
     Nodes(nodes::Wanted),
     PodStartup(pod_startup::Task),
     Probes(probes::Task),
     Prometheus(prometheus::Task),
     RunningPods(running_pods::Wanted),
+    /// `SchedulingMetrics`.
+    Scheduling {
+        is_start: bool,
+    },
     SchedulingThroughput(scheduling_throughput::Task),
     Services(services::Task),
     Sleep {
@@ -90,11 +98,13 @@ pub(crate) struct Started {
     controlled_pods: Kept<controlled_pods::Followed>,
     finished_jobs: Kept<Selector>,
     job_latency: Kept<execute::Followed>,
+    network: Kept<network::Traffic>,
     network_policies: Kept<network_policies::Setup>,
     pod_startup: Kept<pod_startup::Followed>,
     /// When the probes were ready.
     probes: Kept<u64>,
     prometheus: Kept<prometheus::Started>,
+    scheduling: Kept<control_plane::Scheduling>,
     scheduling_throughput: Kept<scheduling_throughput::Followed>,
     services: Kept<services::Followed>,
     system_pods: Kept<system_pods::Started>,
@@ -102,10 +112,13 @@ pub(crate) struct Started {
 }
 
 impl Started {
-    /// Looks at what changes while nothing else looks: objects whose time limits run, and what system pods use.
+    /// Looks at what changes while nothing else looks: objects whose time limits run, services, and what system pods use.
     pub(crate) fn look(&mut self) {
         if let Some(followed) = self.controlled_pods.get_mut() {
             followed.look_in_passing();
+        }
+        if let Some(followed) = self.services.get_mut() {
+            followed.look();
         }
         if let Some(started) = self.system_pods.get_mut() {
             started.look_in_passing();
@@ -114,11 +127,7 @@ impl Started {
 }
 
 /// These methods create their own objects and traffic: without them a test would do nothing, and pass.
-const MAKE_A_WORKLOAD: [&str; 3] = [
-    "DNSPerformanceK8sHostnames",
-    "NetworkPerformanceMetrics",
-    "NetworkPolicySoakMeasurement",
-];
+const MAKE_A_WORKLOAD: [&str; 2] = ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
 /// The measurements that `SLOMeasurement` stands for.
 const SLOS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
@@ -142,11 +151,17 @@ impl Task {
                 probes::Task::read(method, verb, fields)?.map(Self::Probes)
             }
             "JobLifecycleLatency" => job_latency::Task::read(verb, fields)?.map(Self::JobLatency),
+            "NetworkPerformanceMetrics" => network::Task::read(verb, fields)?.map(Self::Network),
             "NetworkPolicyEnforcement" => {
                 network_policies::Task::read(verb, fields)?.map(Self::NetworkPolicies)
             }
             "PodStartupLatency" => pod_startup::Task::read(verb, fields)?.map(Self::PodStartup),
             "ResourceClaimAllocationLatency" => claims::Task::read(verb, fields)?.map(Self::Claims),
+            "SchedulingMetrics" => {
+                fields.ignore_rest();
+                let is_start = matches!(verb, "start" | "reset");
+                (is_start || verb == "gather").then_some(Self::Scheduling { is_start })
+            }
             "SchedulingThroughput" => {
                 scheduling_throughput::Task::read(verb, fields)?.map(Self::SchedulingThroughput)
             }
@@ -187,10 +202,12 @@ impl Task {
                 | Self::ControlledPods(_)
                 | Self::FinishedJobs(_)
                 | Self::JobLatency(_)
+                | Self::Network(_)
                 | Self::NetworkPolicies(_)
                 | Self::PodStartup(_)
                 | Self::Probes(_)
                 | Self::Prometheus(_)
+                | Self::Scheduling { .. }
                 | Self::SchedulingThroughput(_)
                 | Self::Services(_)
         )
@@ -239,12 +256,25 @@ impl Task {
                 execution.is_left_out = true;
                 Ok(())
             }
+            Self::Network(task) => task.run(identifier, execution).await,
             Self::NetworkPolicies(task) => task.run(identifier, execution).await,
             Self::Nodes(wanted) => wanted.wait(execution).await,
             Self::PodStartup(task) => task.run(identifier, execution),
             Self::Probes(task) => task.run(identifier, execution).await,
             Self::Prometheus(task) => task.run(identifier, execution),
             Self::RunningPods(wanted) => wanted.wait(execution).await,
+            Self::Scheduling { is_start: true } => {
+                execution
+                    .started
+                    .scheduling
+                    .keep(control_plane::Scheduling::start());
+                Ok(())
+            }
+            Self::Scheduling { .. } => {
+                let started = execution.started.scheduling.get()?;
+                execution.is_left_out = !started.gather(identifier, execution)?;
+                Ok(())
+            }
             Self::SchedulingThroughput(task) => task.run(identifier, execution),
             Self::Services(task) => task.run(identifier, execution).await,
             Self::Sleep { ns } => Ok(execution.pause(ms(*ns)).await?),
@@ -341,13 +371,7 @@ impl Call {
 
     /// A sentence about what the call measures otherwise without a Prometheus.
     fn otherwise(&self) -> Option<&'static str> {
-        match &self.task {
-            Task::ApiCalls(_) => Some(api_calls::OTHERWISE),
-            Task::SystemPods(system_pods::Task::Start { usage: Some(_), .. }) => {
-                Some(usage::OTHERWISE)
-            }
-            _ => None,
-        }
+        matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::OTHERWISE)
     }
 
     /// A sentence that begins with the method and says what is not measured; `None` if nothing is left out.
@@ -362,10 +386,6 @@ impl Call {
             Task::LeftOut { .. } => Some(format!(
                 "{method} is not measured here; the test goes on without it"
             )),
-            Task::SystemPods(_) if method == "TestMetrics" => {
-                Some(system_pods::LEFT_OUT.to_owned())
-            }
-            Task::Services(_) => Some(services::LEFT_OUT.to_owned()),
             Task::Availability(availability::Task::Start {
                 wants_hosts: true, ..
             }) => Some(availability::LEFT_OUT.to_owned()),

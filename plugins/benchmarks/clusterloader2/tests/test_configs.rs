@@ -327,7 +327,7 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         ("name: t\nnamespace: {number: -1}".to_owned(), &["from 0"]),
         (
             measurement(
-                "{method: NetworkPerformanceMetrics, identifier: net, params: {action: start}}",
+                "{method: NetworkPolicySoakMeasurement, identifier: net, params: {action: start}}",
             ),
             &["(probe)", "makes a workload of its own", "skipSteps"],
         ),
@@ -428,7 +428,7 @@ fn the_older_number_of_namespaces_counts_beside_one() {
 #[test]
 fn steps_are_left_out_by_their_names() {
     let sleep = "measurements: [{method: Sleep, identifier: s, params: {duration: 1s}}]";
-    let network = "measurements: [{method: NetworkPerformanceMetrics, identifier: n, params: {action: start}}]";
+    let network = "measurements: [{method: NetworkPolicySoakMeasurement, identifier: n, params: {action: start}}]";
     let config = format!(
         "name: t\nsteps:\n- {{name: send, {network}}}\n- {{name: wait, {sleep}}}\n- module: {{path: more.yaml}}\n"
     );

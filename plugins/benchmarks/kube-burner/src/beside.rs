@@ -118,7 +118,7 @@ impl Watchers {
         let started = wanted.map(|watcher| {
             // Clusters may keep events in an etcd of their own, with other versions.
             let version = version.as_ref().filter(|_| watcher.kind != "Event");
-            let watches = profile(&watches(job, watcher, version));
+            let watches = profile(&[watches(job, watcher, version)]);
             let phase = load::Phase::start("watch", &watches, 1)?;
             Ok((watcher.kind.clone(), phase))
         });
@@ -194,21 +194,19 @@ fn lists(job: &Job) -> Vec<Value> {
     specs
 }
 
-/// Watches that begin after a version of the cluster; without one, each first gets all objects again.
-fn watches(job: &Job, watcher: &Watcher, version: Option<&String>) -> Vec<Value> {
-    let name = format!("{} beside {}", watcher.kind, job.name);
-    let mut first = spec(watcher, "watch", watcher.replicas);
-    first["name"] = (&*name).into();
-    first["requests"][0]["config"]["holdSeconds"] = HOLD_SECONDS.into();
-    let mut all = first.clone();
-    all["total"] = watcher.replicas.saturating_mul(WATCHES_PER_CLIENT).into();
-    let Some(version) = version else {
-        return vec![all];
-    };
-    first["requests"][0]["config"]["resourceVersion"] = version.as_str().into();
-    // When these begin, the server has forgotten the version.
-    all["name"] = format!("{name} again").into();
-    vec![first, all]
+/// The first watch of each client begins after a version of the cluster. Later ones, and all without a version, first get
+/// all objects again.
+fn watches(job: &Job, watcher: &Watcher, version: Option<&String>) -> Value {
+    let mut spec = spec(watcher, "watch", watcher.replicas);
+    spec["name"] = format!("{} beside {}", watcher.kind, job.name).into();
+    spec["total"] = watcher.replicas.saturating_mul(WATCHES_PER_CLIENT).into();
+    let config = &mut spec["requests"][0]["config"];
+    config["holdSeconds"] = HOLD_SECONDS.into();
+    if let Some(version) = version {
+        config["resourceVersion"] = version.as_str().into();
+        config["resumed"] = watcher.replicas.into();
+    }
+    spec
 }
 
 /// A version of the cluster that is at most a minute old: control planes renew their leases every few seconds.

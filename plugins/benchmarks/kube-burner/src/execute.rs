@@ -153,7 +153,7 @@ pub(crate) fn pause(what: &str, ns: i64) -> Result<(), Failure> {
     let ns = u64::try_from(ns).unwrap_or(0);
     if ns > 0 {
         run::progress(what, 0, 0);
-        run::sleep(ms(ns))?;
+        workload::meanwhile::sleep(ms(ns))?;
     }
     Ok(())
 }

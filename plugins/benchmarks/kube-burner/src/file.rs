@@ -409,8 +409,29 @@ pub struct Measurement {
     /// Name, such as `podLatency`.
     pub name: String,
     pub thresholds: Vec<Threshold>,
+    /// How long a Service is called.
+    pub(crate) svc_timeout: Duration,
+    pub(crate) pprof_targets: Vec<PprofTarget>,
+    /// 0 = profiles only at the start and at the end of a job.
+    pub(crate) pprof_interval: Duration,
+    /// Labels of the nodes whose programs are profiled.
+    pub(crate) node_affinity: BTreeMap<String, String>,
     #[serde(flatten)]
     pub(crate) rest: Map<String, Value>,
+}
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(rename_all = "camelCase", default)]
+pub(crate) struct PprofTarget {
+    pub(crate) name: String,
+    pub(crate) namespace: String,
+    /// `None` for a program of nodes.
+    pub(crate) label_selector: Option<BTreeMap<String, String>>,
+    pub(crate) url: String,
+    pub(crate) bearer_token: String,
+    pub(crate) unix_socket_path: String,
+    pub(crate) cert_file: String,
+    pub(crate) cert: String,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]

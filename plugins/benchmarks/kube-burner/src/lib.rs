@@ -67,7 +67,12 @@ impl Benchmark for KubeBurner {
 
     fn wanted_grants() -> Vec<String> {
         // Jobs delete, patch and read objects of any kind in any namespace. `*:*.*` does not cover secrets and RBAC.
-        let named = ["*:*.*", "*:secrets", "*:*.rbac.authorization.k8s.io"];
+        let named = [
+            "*:*.*",
+            "*:secrets",
+            "*:*.rbac.authorization.k8s.io",
+            "create:pods/exec",
+        ];
         let named = named.into_iter().map(str::to_owned);
         named.chain(kubevirt::grants()).collect()
     }

@@ -9,6 +9,8 @@ mod growth;
 mod known;
 mod limit;
 mod machines;
+mod pprof;
+mod services;
 
 use crate::{
     create::Creation,
@@ -21,6 +23,10 @@ use known::{MEASURES, Measure};
 pub(crate) use known::{METRICS, conditions};
 use limit::{judge, times_ns};
 use machines::Machines;
+use pprof::Pprof;
+use services::Services;
+
+const SERVICES: &str = "serviceLatency";
 
 /// The global measurements, combined with the job's own.
 fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
@@ -31,8 +37,23 @@ fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
             .find(|known| known.name == measurement.name)
         {
             None => merged.push(measurement.clone()),
-            Some(_) if measurement.thresholds.is_empty() => {}
-            Some(known) => known.thresholds.clone_from(&measurement.thresholds),
+            Some(known) => {
+                if !measurement.thresholds.is_empty() {
+                    known.thresholds.clone_from(&measurement.thresholds);
+                }
+                if !measurement.pprof_targets.is_empty() {
+                    known.pprof_targets.clone_from(&measurement.pprof_targets);
+                }
+                if measurement.pprof_interval.ns != 0 {
+                    known.pprof_interval = measurement.pprof_interval;
+                }
+                if measurement.svc_timeout.ns != 0 {
+                    known.svc_timeout = measurement.svc_timeout;
+                }
+                known
+                    .node_affinity
+                    .extend(measurement.node_affinity.clone());
+            }
         }
     }
     merged
@@ -131,6 +152,36 @@ impl Followed {
     }
 }
 
+/// `None` if the job does not measure when Services answer, or cannot.
+fn call_services(
+    execution: &Execution<'_>,
+    job: &Job,
+    asked: &[Measurement],
+) -> Result<Option<Services>, Failure> {
+    let is_of_job = matches!(&*job.job_type, "create" | "patch") || job.metrics_aggregate;
+    let Some(asked) = asked.iter().find(|one| is_of_job && one.name == SERVICES) else {
+        return Ok(None);
+    };
+    // kube-burner has no default.
+    let timeout_ns = u64::try_from(asked.svc_timeout.ns)
+        .ok()
+        .filter(|ns| *ns > 0);
+    match Services::start(
+        &execution.measured_objects,
+        timeout_ns.unwrap_or(60_000_000_000),
+    ) {
+        Err(failure) if failure.code != "interrupted" => {
+            let message = format!(
+                "{SERVICES} is not measured but for LoadBalancer: {}",
+                failure.message
+            );
+            run::report_finding("warning", "not-measured", &message);
+            Ok(None)
+        }
+        started => started.map(Some),
+    }
+}
+
 /// The measurements of a job, while it runs.
 pub(crate) struct Measured {
     job: String,
@@ -142,6 +193,8 @@ pub(crate) struct Measured {
     unjudged: Vec<String>,
     followed: Vec<Followed>,
     growth: Option<Growth>,
+    pprof: Option<Pprof>,
+    services: Option<Services>,
 }
 
 impl Measured {
@@ -156,6 +209,10 @@ impl Measured {
             &execution.source.file.global.measurements,
             &job.measurements,
         );
+        let pprof = asked.iter().find(|one| one.name == "pprof");
+        let pprof = pprof.map(|one| Pprof::start(one, &job.name, execution.start_unix_us));
+        let pprof = pprof.transpose()?;
+        let services = call_services(execution, job, &asked)?;
         for Measurement {
             name, thresholds, ..
         } in asked
@@ -190,6 +247,8 @@ impl Measured {
             has_to_wait: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
             followed,
             growth,
+            pprof,
+            services,
             unjudged,
         })
     }
@@ -202,7 +261,7 @@ impl Measured {
     }
 
     pub(crate) fn is_empty(&self) -> bool {
-        self.followed.is_empty()
+        self.followed.is_empty() && self.pprof.is_none()
     }
 
     /// Ends the watches, and reports. If the job was cut short, no limits are judged.
@@ -215,6 +274,7 @@ impl Measured {
         if self.has_to_wait && is_whole {
             self.catch_up(creation)?;
         }
+        workload::meanwhile::set(None);
         if let Some(growth) = &self.growth {
             growth.report(&self.job);
         }
@@ -239,7 +299,9 @@ impl Measured {
                 }
             }
         }
-        Ok(())
+        self.pprof
+            .filter(|_| is_whole)
+            .map_or(Ok(()), Pprof::finish)
     }
 
     /// Reports the times of each condition. Returns sentences about limits that were not kept.
@@ -269,6 +331,21 @@ impl Measured {
             let reached = counts.milestones.iter().find(|count| count.name == *name);
             let own = thresholds.iter().filter(|_| is_whole);
             let own: Vec<&Threshold> = own.filter(|one| one.condition_type == *name).collect();
+            let mut labels = self.labels();
+            labels.push(label("condition", *name));
+            let services = self.services.as_ref().filter(|_| is_whole);
+            if let Some(services) =
+                services.filter(|_| (measure.name, *name) == (SERVICES, "Ready"))
+            {
+                let (times_ns, all) = services.finish()?;
+                run::report_distribution(measure.distribution, &labels, &times_ns);
+                let latency = limit::latency(&times_ns, all);
+                missed.extend(
+                    own.iter()
+                        .filter_map(|one| judge(SERVICES, one, &latency, &times_ns)),
+                );
+                continue;
+            }
             if reached.is_none_or(|count| count.reached == 0) {
                 missed.extend(own.iter().map(|threshold| {
                     format!(
@@ -279,8 +356,6 @@ impl Measured {
                 }));
                 continue;
             }
-            let mut labels = self.labels();
-            labels.push(label("condition", *name));
             let is_looked_at = !own.is_empty() || !has_own_statistics;
             let times_ns = is_looked_at.then(|| times_ns(followed, name, machines));
             let times_ns = times_ns.unwrap_or_default();

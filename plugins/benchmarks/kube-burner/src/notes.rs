@@ -6,7 +6,10 @@ use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::invalid;
 
-use crate::{file::File, measure};
+use crate::{
+    file::{File, PprofTarget},
+    measure,
+};
 
 /// Keys without effect: `--output` decides where results go, and the host cleans up.
 const WITHOUT_EFFECT: &[&str] = &[
@@ -34,12 +37,8 @@ const WITHOUT_EFFECT: &[&str] = &[
     "metricsDirectory",
     "gcTimeout",
     "namespaced",
-    // Keys of measurements that are left out, which have a warning of their own.
-    "pprofTargets",
-    "pprofInterval",
+    // Keys of measurements.
     "pprofDirectory",
-    "nodeAffinity",
-    "svcTimeout",
     "quantilesIndexer",
     "timeseriesIndexer",
 ];
@@ -67,10 +66,13 @@ impl File {
             };
             let name = &measurement.name;
             match measure::conditions(name) {
+                None if name == "pprof" => {
+                    let mut targets = measurement.pprof_targets.iter();
+                    targets.any(PprofTarget::has_certificate).then(|| {
+                        format!("{name} leaves out targets with a certificate: no key is copied into a pod")
+                    })
+                }
                 None => Some(format!("{name} is not measured here{limits}")),
-                Some(_) if name == "serviceLatency" => Some(format!(
-                    "{name} is not measured here but for LoadBalancer: how soon a Service answers takes pods that ask it"
-                )),
                 Some(_) => None,
             }
         })

@@ -1,12 +1,14 @@
 //! The pace of a job. As in kube-burner, all its requests share one token bucket, in however many bulks they are sent.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{changes, ms};
+use workload::{changes, meanwhile, ms};
 
 use crate::file::Job;
 
 /// Operations handed over in one call.
 const BATCH: usize = 64;
+/// While a measurement has work, operations are handed over only so long before they are due: a full bulk would block it.
+const AHEAD_NS: u64 = 1_000_000_000;
 
 /// A token bucket that uses the clock of the run.
 #[derive(Debug)]
@@ -49,7 +51,7 @@ impl Limiter {
 fn sleep_until(at_ns: u64) -> Result<(), Failure> {
     match at_ns.saturating_sub(run::now_ns()) {
         0 => Ok(()),
-        left_ns => run::sleep(ms(left_ns)),
+        left_ns => meanwhile::sleep(ms(left_ns)),
     }
 }
 
@@ -95,6 +97,10 @@ impl PacedBulk {
         if operations.is_empty() {
             return Ok(());
         }
+        if meanwhile::is_set() {
+            meanwhile::work();
+            sleep_until(self.last_due_ns.saturating_sub(AHEAD_NS))?;
+        }
         // Take the tokens now, not earlier: rendering the batch took time.
         let now_ns = run::now_ns();
         let first_push_ns = *self.first_push_ns.get_or_insert(now_ns);
@@ -120,6 +126,10 @@ impl PacedBulk {
         limiter: &mut Limiter,
     ) -> Result<(BulkOutcome, Option<String>), Failure> {
         self.flush(limiter)?;
+        if meanwhile::is_set() {
+            // After an interruption, the bulk is finished all the same, so that it is in the report.
+            sleep_until(self.last_due_ns).ok();
+        }
         let outcome = self.bulk.finish()?;
         let failures = changes::failures(&self.name, &outcome);
         Ok((outcome, failures))

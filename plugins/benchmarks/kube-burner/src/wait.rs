@@ -212,7 +212,7 @@ impl Awaited {
                 problems.add("wait-timeout", message);
                 return Ok(());
             }
-            run::sleep(LOOK_MS)?;
+            workload::meanwhile::sleep(LOOK_MS)?;
         }
     }
 

@@ -54,6 +54,12 @@ impl Exporter for KubeBurnerJson {
             output.write_all(&serde_json::to_vec_pretty(documents)?)?;
             output.finish()?;
         }
+        for profile in whole.documents.iter().filter(|one| one.name == "pprof") {
+            let name = profile.labels.get("file").map_or("", String::as_str);
+            let mut output = Output::open_in(&self.sink, &format!("{}.pprof", file_name(name)))?;
+            packed::unpack(&profile.text, &mut output)?;
+            output.finish()?;
+        }
         Ok(())
     }
 }

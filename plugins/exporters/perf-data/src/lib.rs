@@ -83,6 +83,7 @@ impl PerfData {
 fn write(mut output: Output, one: &Named) -> Result<(), Failure> {
     match &one.data {
         Data::Latencies(latencies) => go_json::write(&mut output, latencies)?,
+        Data::Packed(text) => packed::unpack(text, &mut output)?,
         Data::Written(text) => output.write_all(text.as_bytes())?,
     }
     output.finish()

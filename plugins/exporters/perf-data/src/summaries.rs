@@ -17,6 +17,7 @@ pub(crate) enum Data {
     Latencies(PerfData),
     /// A document that the benchmark wrote; it is not changed.
     Written(String),
+    Packed(String),
 }
 
 pub(crate) struct Named {
@@ -47,15 +48,21 @@ pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
     for group in by_measurement(measurements) {
         named.extend(measurement(whole, group)?);
     }
-    // The configuration of a job belongs to kube-burner's documents, and is no summary.
-    let summaries = whole.documents.iter().filter(|one| one.name != "jobConfig");
+    // Configurations of jobs and profiles belong to kube-burner's files, and are no summaries.
+    let summaries = whole
+        .documents
+        .iter()
+        .filter(|one| !matches!(&*one.name, "jobConfig" | "pprof"));
     named.extend(summaries.map(|document| Named {
         name: document.name.clone(),
         test: match document.labels.get("test") {
             Some(test) if !test.is_empty() => test.clone(),
             _ => test_name(whole, &[]),
         },
-        data: Data::Written(document.text.clone()),
+        data: match document.labels.get(packed::LABEL) {
+            Some(encoding) if encoding == packed::ENCODING => Data::Packed(document.text.clone()),
+            _ => Data::Written(document.text.clone()),
+        },
     }));
     let items = if whole.distributions.is_empty() {
         series_items(&whole.series)?

@@ -17,6 +17,8 @@ const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
 
 struct Watch {
     template: TemplateId,
+    /// The first watches, if they differ from later ones, and how many of them are still to begin.
+    resumed: (TemplateId, u32),
     /// Number of watches to begin; none = no limit.
     left: Option<u32>,
 }
@@ -42,26 +44,35 @@ impl Generator for Watch {
         };
         query
             .set("watch", "true")
-            .set("allowWatchBookmarks", "true")
-            .set("resourceVersion", version);
-        let shape = template("WATCH", "GET", &path, &query);
+            .set("allowWatchBookmarks", "true");
+        let shards = context.shards.max(1);
+        let share = |all: u32| all / shards + u32::from(context.shard < all % shards);
         let (hold, left) = match config.watchers {
             0 => (Duration::from_secs(config.hold_seconds.into()), None),
-            all => {
-                let shards = context.shards.max(1);
-                let surplus = u32::from(context.shard < all % shards);
-                (WHOLE_LOAD, Some(all / shards + surplus))
-            }
+            all => (WHOLE_LOAD, Some(share(all))),
         };
-        let watch = Template::watch(shape.series, shape.path, hold);
-        let watch = read_slowly(watch, config.bytes_per_second);
+        let mut add = |query: &Query| {
+            let shape = template("WATCH", "GET", &path, query);
+            let watch = Template::watch(shape.series, shape.path, hold);
+            templates.add(read_slowly(watch, config.bytes_per_second))
+        };
+        let later = (config.resumed > 0).then(|| add(&query));
+        query.set("resourceVersion", version);
+        let first = add(&query);
         Ok(Self {
-            template: templates.add(watch),
+            template: later.unwrap_or(first),
+            resumed: (first, share(config.resumed).min(left.unwrap_or(u32::MAX))),
             left,
         })
     }
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
+        let (first, resumed) = &mut self.resumed;
+        while *resumed > 0 && batch.has_room() {
+            batch.request(*first);
+            *resumed -= 1;
+            self.left = self.left.map(|left| left - 1);
+        }
         let Some(left) = &mut self.left else {
             batch.fill(self.template);
             return Ok(());

@@ -48,3 +48,14 @@ fn so_many_watches_are_held_as_long_as_the_load_goes_on() {
     }
     assert_eq!(all, 5);
 }
+
+#[test]
+fn only_the_first_watches_resume() {
+    let config = json!({"version": "v1", "resource": "pods", "resourceVersion": 812, "resumed": 2});
+    let opened = testing::open::<Watch>(config).unwrap();
+    let (watches, _) = opened.next(4).unwrap();
+    let resumes = watches
+        .iter()
+        .map(|one| one.path.contains("resourceVersion=812"));
+    assert_eq!(resumes.collect::<Vec<_>>(), [true, true, false, false]);
+}

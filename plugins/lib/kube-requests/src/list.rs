@@ -90,6 +90,10 @@ config! {
         #[serde(default, skip_serializing_if = "Value::is_null")]
         #[schemars(extend("type" = ["string", "integer"]))]
         resource_version: Value,
+        /// Only so many watches begin after `resourceVersion`, which the server forgets in time; later ones begin with the objects
+        /// that there are. 0 = all.
+        #[serde(default)]
+        resumed: u32,
         /// How long each watch is held. Servers end one by themselves after half an hour or more.
         #[serde(default = "default_hold_seconds")]
         #[schemars(range(min = 1, max = 86400))]

@@ -137,10 +137,12 @@ impl Group {
                 wanted,
             );
             let left_ms = ms(deadline.saturating_sub(run::now_ns()));
-            match self
-                .tracker
-                .wait(&readiness.running, wanted, left_ms.min(LOOK_MS))
-            {
+            match crate::meanwhile::wait(
+                &self.tracker,
+                &readiness.running,
+                wanted,
+                left_ms.min(LOOK_MS),
+            ) {
                 Ok(()) => return Ok(()),
                 Err(failure) if failure.code != "timeout" => return Err(failure),
                 Err(_) => {}
@@ -166,7 +168,7 @@ impl Group {
 
     /// Some creations failed: objects that do not come are not waited for.
     pub fn forget_missing(&mut self) -> Result<(), Failure> {
-        match self.tracker.wait("created", self.created, LOOK_MS) {
+        match crate::meanwhile::wait(&self.tracker, "created", self.created, LOOK_MS) {
             Err(failure) if failure.code == "interrupted" => return Err(failure),
             _ => self.created = self.created.min(self.reached("created")),
         }
@@ -189,7 +191,7 @@ impl Group {
         if self.reached(&self.readiness.running) >= self.wanted() {
             return Ok(());
         }
-        match self.tracker.wait("gone", self.deleted, NEWS_MS) {
+        match crate::meanwhile::wait(&self.tracker, "gone", self.deleted, NEWS_MS) {
             Err(failure) if failure.code != "timeout" => return Err(failure),
             // Some objects were created and deleted while the watch was interrupted.
             _ => {}
@@ -280,7 +282,7 @@ impl Group {
     ) -> Result<(), Failure> {
         run::progress("wait for objects to go", 0, self.created);
         let left_ms = ms(deadline.saturating_sub(run::now_ns()));
-        match self.tracker.wait("present", 0, left_ms) {
+        match crate::meanwhile::wait(&self.tracker, "present", 0, left_ms) {
             Err(failure) if failure.code == "timeout" => {
                 problems.add(
                     "deletion-timeout",

@@ -6,14 +6,17 @@
 //!
 //! [`readiness`] says when an object of a kind runs. Each benchmark reads its own format.
 
+mod calls;
 pub mod changes;
 mod duration;
 mod group;
 pub mod manifest;
+pub mod meanwhile;
 pub mod namespaces;
 pub mod paths;
 pub mod readiness;
 
+pub use calls::{NOW, reply, report_packed, running_pods};
 pub use changes::Pace;
 pub use duration::GoDuration;
 pub use group::{Group, GroupOptions};

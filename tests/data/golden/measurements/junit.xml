@@ -57,9 +57,9 @@
       <testcase name="all: [step: 0] Gather [0] - Latency" classname="ClusterLoaderV0" time="0">
       </testcase>
       <testcase name="all: ServiceCreationLatency" classname="ClusterLoaderV0" time="0">
-          <skipped message="ServiceCreationLatency is measured for load balancers, up to their address: nothing calls the services, and those of type ClusterIP or NodePort are left out"></skipped>
+          <skipped message="ServiceCreationLatency is not measured beyond the addresses of load balancers, as no pod runs a command: the server could not find the requested resource"></skipped>
       </testcase>
-      <testcase name="all: TestMetrics" classname="ClusterLoaderV0" time="0">
-          <skipped message="TestMetrics goes without what needs a login on the control plane (CPUProfile, MemoryProfile, BlockProfile, EtcdMetrics), without MetricsForE0E, and without --prometheus also without SchedulingMetrics; what API servers say of themselves and of etcd is in the report"></skipped>
+      <testcase name="all: Tests: ResourceUsageSummary" classname="ClusterLoaderV0" time="0">
+          <skipped message="Tests: ResourceUsageSummary is not measured: the kubelet of node-0: the server could not find the requested resource"></skipped>
       </testcase>
   </testsuite>

@@ -136,3 +136,29 @@ fn access_goes_to_other_processes() {
     let text = serde_json::to_string(&access).unwrap();
     assert_eq!(serde_json::from_str::<Access>(&text).unwrap(), access);
 }
+
+#[test]
+fn a_benchmark_reads_paths_by_its_grants() {
+    let gate = |grant: &str, is_bundled| {
+        let grants = vec![grant.parse().unwrap()];
+        Gate::new(Access::of_benchmark(
+            grants,
+            &"run-1".parse().unwrap(),
+            is_bundled,
+        ))
+    };
+    let summary = "/api/v1/nodes/a/proxy/stats/summary";
+    gate("get:nodes/proxy", false).decide_path(summary).unwrap();
+    let denied = gate("*:*.*", false).decide_path(summary).unwrap_err();
+    assert!(denied.message.contains("--grant 'get:nodes/proxy'"));
+    gate("*:*.*", true).decide_path("/metrics").unwrap();
+    for path in [
+        "/metrics",
+        "/logs",
+        "/api/v1/nodes/a/proxy/../../../secrets",
+    ] {
+        gate("get:nodes/proxy", false)
+            .decide_path(path)
+            .unwrap_err();
+    }
+}

@@ -28,6 +28,7 @@ pub struct NamespaceConfig {
     pub prefix: Option<String>,
     /// True if the namespaces may exist before the test.
     pub enable_existing: bool,
+    pub delete_stale: bool,
 }
 
 /// A step as written in the config, or a module that holds more steps.
@@ -174,13 +175,8 @@ impl NamespaceConfig {
             },
             prefix: fields.string("prefix")?.filter(|prefix| !prefix.is_empty()),
             enable_existing: fields.boolean("enableExistingNamespaces")?.unwrap_or(false),
+            delete_stale: fields.boolean("deleteStaleNamespaces")?.unwrap_or(false),
         };
-        if fields.boolean("deleteStaleNamespaces")? == Some(true) {
-            notes.push(
-                "namespace.deleteStaleNamespaces is not done: a run deletes only what is its own"
-                    .to_owned(),
-            );
-        }
         if fields.boolean("deleteAutomanagedNamespaces")? == Some(false) {
             notes.push(
                 "namespace.deleteAutomanagedNamespaces: false is not done: the host deletes what the run created"

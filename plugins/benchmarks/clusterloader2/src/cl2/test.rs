@@ -25,6 +25,8 @@ pub struct Test {
     pub namespaces: u32,
     /// True if the test's own namespaces may exist before the test.
     pub enable_existing_namespaces: bool,
+    /// True if the test asks to delete namespaces that earlier tests have left.
+    pub delete_stale_namespaces: bool,
     /// Registry of the images that measurements use.
     pub image_registry: String,
     /// Requests a second that the phases of a step may send; infinite = no limit.
@@ -140,6 +142,7 @@ impl Test {
             prefix,
             namespaces: config.namespace.number,
             enable_existing_namespaces: config.namespace.enable_existing,
+            delete_stale_namespaces: config.namespace.delete_stale,
             image_registry: sources.image_registry(),
             client_rate: sources.client_rate(),
             steps: checked,

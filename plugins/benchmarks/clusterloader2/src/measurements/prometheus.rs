@@ -1,9 +1,11 @@
 //! Measurements that ask a Prometheus about the time between `start` and `gather`.
 
+mod endpoint_groups;
 mod latency;
 mod queries;
 mod restarts;
-mod scheduler;
+pub(super) mod scheduler;
+mod windows;
 
 use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 
@@ -14,7 +16,6 @@ use crate::execute::{Execution, Trouble};
 use crate::measurements::Call;
 
 pub(super) use latency::{by_rule, perf_data, report_quantiles};
-pub(super) use scheduler::ask_scheduler;
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -39,6 +40,8 @@ pub enum Question {
         least: f64,
     },
     Latency(Latency),
+    EndpointGroups(endpoint_groups::Limits),
+    Windows,
 }
 
 pub(crate) struct Started {
@@ -47,15 +50,16 @@ pub(crate) struct Started {
 }
 
 impl Question {
-    pub(super) const METHODS: [&str; 8] = [
+    pub(super) const METHODS: [&str; 9] = [
         "ContainerRestarts",
         "GenericPrometheusQuery",
         "MetricsServerPrometheus",
+        "NegLatency",
         "NetworkProgrammingLatency",
         "NodeLocalDNSLatencyPrometheus",
         "PrometheusSchedulingMetrics",
-        "SchedulingMetrics",
         "SchedulingThroughputPrometheus",
+        "WindowsResourceUsagePrometheus",
     ];
 
     fn read(method: &str, verb: &str, fields: &mut Fields<'_>) -> Result<Self, Failure> {
@@ -63,10 +67,12 @@ impl Question {
             "GenericPrometheusQuery" if verb == "gather" => Self::Queries(None),
             "GenericPrometheusQuery" => Self::Queries(Some(Queries::read(fields)?)),
             "ContainerRestarts" => Self::Restarts(AllowedRestarts::read(fields)?),
-            "SchedulingMetrics" | "PrometheusSchedulingMetrics" => Self::Scheduler,
+            "PrometheusSchedulingMetrics" => Self::Scheduler,
             "SchedulingThroughputPrometheus" => Self::Throughput {
                 least: fields.positive_or_zero("threshold")?,
             },
+            "NegLatency" => Self::EndpointGroups(endpoint_groups::Limits::read(fields)?),
+            "WindowsResourceUsagePrometheus" => Self::Windows,
             _ => Self::Latency(Latency::read(method, fields)?),
         };
         // Fields that choose a Prometheus have no effect: the user names the only one.
@@ -87,12 +93,14 @@ impl Question {
             Self::Queries(None) => Some(Vec::new()),
             Self::Restarts(allowed) => Some(allowed.ask(window, execution)?),
             Self::Scheduler => {
-                let is_measured = ask_scheduler(method, identifier, window, execution)?;
+                let is_measured = scheduler::ask_scheduler(method, identifier, window, execution)?;
                 is_measured.then(Vec::new)
             }
             Self::Throughput { least } => Some(scheduler::ask_throughput(
                 *least, identifier, window, execution,
             )?),
+            Self::EndpointGroups(limits) => Some(limits.ask(window, execution)?),
+            Self::Windows => Some(windows::report(execution).map(|()| Vec::new())?),
             Self::Latency(latency) => Some(latency.ask(method, identifier, window, execution)?),
         })
     }

@@ -1,23 +1,30 @@
-//! `ServiceCreationLatency`: how long load balancers take to get an address, and to go.
-//!
-//! ClusterLoader2 also calls each service from a pod that it can execute commands in. Here nothing is called, so there
-//! are no times until a service can be reached.
+//! `ServiceCreationLatency`: how long services and ingresses take to get an address, to answer, and to go.
+
+mod callers;
 
 use kperf_sdk::benchmark::prelude::*;
 
+use self::callers::Callers;
 use super::{MINUTE, Selector, times};
 use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, Left, Trouble};
 
-/// Warning to the user before the run.
-pub(super) const LEFT_OUT: &str = "ServiceCreationLatency is measured for load balancers, up to their address: nothing calls the \
-     services, and those of type ClusterIP or NodePort are left out";
-
-/// Indices of the milestones.
+/// Indices of the milestones, and of the first answer.
 const CREATE: usize = 0;
 const ASSIGNED: usize = 1;
 const DELETING: usize = 2;
 const GONE: usize = 3;
+const AVAILABLE: usize = 4;
+
+/// ClusterLoader2's words for the types. Those from `loadbalancer` on get their address later.
+const TYPES: [&str; 4] = ["clusterip", "nodeport", "loadbalancer", "ingress"];
+
+const TRANSITIONS: [(&str, usize, usize); 4] = [
+    ("create_to_available", CREATE, AVAILABLE),
+    ("create_to_assigned", CREATE, ASSIGNED),
+    ("assigned_to_available", ASSIGNED, AVAILABLE),
+    ("delete", DELETING, GONE),
+];
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -26,17 +33,19 @@ pub enum Task {
         has_ingresses: bool,
         timeout_ns: u64,
     },
-    /// Wait until all load balancers have an address.
+    /// Wait until all answer.
     WaitForReady,
-    /// Wait until all load balancers are gone.
+    /// Wait until all are gone.
     WaitForDeletion,
     Gather,
 }
 
 /// Services, and Ingresses if asked for.
 pub(crate) struct Followed {
-    /// Trackers by ClusterLoader2's word for the kind.
-    kinds: Vec<(&'static str, execute::Followed)>,
+    services: execute::Followed,
+    ingresses: Option<execute::Followed>,
+    /// `None` if the cluster's pods execute no commands.
+    callers: Option<Callers>,
     timeout_ns: u64,
 }
 
@@ -61,85 +70,141 @@ impl Task {
         identifier: &str,
         execution: &mut Execution<'_>,
     ) -> Result<(), Trouble> {
-        match self {
+        let wanted = match self {
             Self::Start {
                 selector,
                 has_ingresses,
                 timeout_ns,
             } => {
-                let namespaces = &execution.shared.namespaces;
-                execution.started.services.start(|| {
-                    let services = ("loadbalancer", Kind::new("v1", "Service"));
-                    let ingresses = ("ingress", Kind::new("networking.k8s.io/v1", "Ingress"));
-                    let kinds = [services]
-                        .into_iter()
-                        .chain(has_ingresses.then_some(ingresses));
-                    let followed = kinds.map(|(word, kind)| {
-                        let options = |scope| options(identifier, kind.clone(), scope);
-                        let objects = execute::Followed::start(selector, namespaces, options)?;
-                        Ok((word, objects))
-                    });
+                let shared = execution.shared;
+                let follow = |kind: Kind| {
+                    let options = |scope| options(identifier, kind.clone(), scope);
+                    execute::Followed::start(selector, &shared.namespaces, options)
+                };
+                let ingresses = Kind::new("networking.k8s.io/v1", "Ingress");
+                return execution.started.services.start(|| {
                     Ok(Followed {
-                        kinds: followed.collect::<Result<_, Failure>>()?,
+                        callers: start_callers(&shared.test.image_registry)?,
+                        services: follow(Kind::new("v1", "Service"))?,
+                        ingresses: has_ingresses.then(|| follow(ingresses)).transpose()?,
                         timeout_ns: *timeout_ns,
                     })
-                })
+                });
             }
-            Self::WaitForReady => {
-                let followed = execution.started.services.get()?;
-                followed.wait(ASSIGNED, "have an address", execution).await
-            }
-            Self::WaitForDeletion => {
-                let followed = execution.started.services.get()?;
-                followed.wait(GONE, "are gone", execution).await
-            }
-            Self::Gather => gather(identifier, execution),
+            Self::WaitForReady => AVAILABLE,
+            Self::WaitForDeletion => GONE,
+            Self::Gather => return gather(identifier, execution),
+        };
+        let mut followed = execution.started.services.take()?;
+        let timeout_ns = followed.timeout_ns;
+        let waited = execution.wait(timeout_ns, |_| Ok(followed.left(wanted)));
+        let waited = waited.await;
+        execution.started.services.keep(followed);
+        waited
+    }
+}
+
+fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
+    match Callers::start(registry) {
+        Err(failure) if failure.code != "interrupted" => {
+            let message = format!(
+                "ServiceCreationLatency is not measured beyond the addresses of load balancers, as no pod runs a command: {}",
+                failure.message
+            );
+            run::report_finding("warning", "not-measured", &message);
+            Ok(None)
         }
+        started => started.map(Some),
     }
 }
 
 impl Followed {
-    async fn wait(
-        &self,
-        wanted: usize,
-        in_words: &str,
-        execution: &Execution<'_>,
-    ) -> Result<(), Trouble> {
-        execution
-            .wait(self.timeout_ns, |_| {
-                let (mut done, mut all) = (0, 0);
-                for (word, objects) in &self.kinds {
-                    for stamps in stamps(word, objects, |stamp| stamp.received_ns) {
-                        all += 1;
-                        // A deleted object needs no address any more.
-                        done += u64::from([wanted, GONE].iter().any(|at| is_reached(&stamps, *at)));
-                    }
-                }
-                Ok((done < all).then(|| Left {
-                    done,
-                    all,
-                    why: format!("{done} of {all} load balancers {in_words}"),
-                }))
-            })
-            .await
+    /// Calls `each` with ClusterLoader2's word for the type of each object.
+    fn for_each(&self, mut each: impl FnMut(&'static str, &Tracked)) {
+        self.services.for_each(|service| {
+            let of = capture(service, 0);
+            let of = of.as_str().unwrap_or_default();
+            if let Some(word) = TYPES.iter().find(|word| word.eq_ignore_ascii_case(of)) {
+                each(word, service);
+            }
+        });
+        if let Some(ingresses) = &self.ingresses {
+            ingresses.for_each(|ingress| each("ingress", ingress));
+        }
+    }
+
+    /// Calls the services that have an address and have not answered yet, the longest waiting first.
+    pub(super) fn look(&mut self) {
+        let Some(mut callers) = self.callers.take_if(Callers::is_time) else {
+            return;
+        };
+        callers.take_replies();
+        let (mut due, now_ns) = (Vec::new(), run::now_ns());
+        self.for_each(|word, object| {
+            let is_reached = |at: usize| object.stamps.get(at).is_some_and(|at| at.received_ns > 0);
+            if let Some(due_ns) = callers.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
+                && (is_reached(ASSIGNED) || !is_assigned_later(word))
+                && !is_reached(GONE)
+            {
+                due.push((due_ns, word, object.clone()));
+            }
+        });
+        due.sort_by_key(|(due_ns, ..)| *due_ns);
+        for (_, word, object) in due {
+            callers.call(&object.uid, |node| addresses(word, &object, node));
+        }
+        self.callers = Some(callers);
+    }
+
+    /// Moments of the objects of a type; 0 if not reached.
+    fn moments(&self, of: &str, ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
+        let mut all = Vec::new();
+        self.for_each(|word, object| {
+            if word == of && (self.callers.is_some() || is_assigned_later(word)) {
+                let callers = self.callers.as_ref();
+                let available = callers.and_then(|callers| callers.available_ns.get(&object.uid));
+                let stamps = object.stamps.iter().map(ns);
+                all.push(stamps.chain([available.copied().unwrap_or(0)]).collect());
+            }
+        });
+        all
+    }
+
+    fn left(&mut self, wanted: usize) -> Option<Left> {
+        self.look();
+        let (wanted, in_words) = match (wanted, &self.callers) {
+            (AVAILABLE, Some(callers)) => (AVAILABLE, format!("answer; {}", callers.why)),
+            (AVAILABLE, None) => (ASSIGNED, "have an address".to_owned()),
+            _ => (wanted, "are gone".to_owned()),
+        };
+        let all = TYPES.map(|word| self.moments(word, |stamp| stamp.received_ns));
+        let all = all.concat();
+        // A deleted object needs no address any more.
+        let done = all.iter();
+        let done = done.filter(|moments| is_reached(moments, wanted) || is_reached(moments, GONE));
+        let (done, all) = (done.count() as u64, all.len() as u64);
+        (done < all).then(|| Left {
+            done,
+            all,
+            why: format!("{done} of {all} services {in_words}"),
+        })
     }
 }
 
 fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble> {
-    let followed = execution.started.services.take()?;
+    let mut followed = execution.started.services.take()?;
+    followed.callers.iter_mut().for_each(Callers::take_replies);
     let mut is_any = false;
-    for (word, objects) in &followed.kinds {
-        objects.stop();
-        let exact = stamps(word, objects, times::exact);
-        if exact.is_empty() {
-            continue;
-        }
-        is_any = true;
-        let all = stamps(word, objects, |stamp| stamp.received_ns);
-        for (name, from, to) in [
-            ("create_to_assigned", CREATE, ASSIGNED),
-            ("delete", DELETING, GONE),
-        ] {
+    for word in TYPES {
+        let exact = followed.moments(word, times::exact);
+        let all = followed.moments(word, |stamp| stamp.received_ns);
+        is_any |= !all.is_empty();
+        let count = if is_assigned_later(word) { 4 } else { 1 };
+        for (name, from, to) in TRANSITIONS.into_iter().take(count) {
+            // With calls, ClusterLoader2's file has all its entries, empty ones too.
+            if followed.callers.is_none() && (to == AVAILABLE || all.is_empty()) {
+                continue;
+            }
             let labels = execution.labels_of("ServiceCreationLatency", identifier);
             let times = times::between(&exact, from, to);
             // Objects that never reached the first moment lack no time: those that are never deleted, for example.
@@ -163,18 +228,37 @@ fn options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
         .milestone(Milestone::new("deleting").when(Check::exists("/metadata/deletionTimestamp")))
         .milestone(Milestone::new("deleted").on_deletion())
         .capture("/spec/type")
+        .capture("/spec/clusterIPs")
+        .capture("/spec/ports/0")
+        .capture("/status/loadBalancer/ingress")
 }
 
-/// Moments of the objects that should get an address; 0 if not reached.
-fn stamps(word: &str, objects: &execute::Followed, ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
-    let mut all = Vec::new();
-    objects.for_each(|object| {
-        let kind = object.captures.first().map_or("", String::as_str);
-        if word == "ingress" || kind == "\"LoadBalancer\"" {
-            all.push(object.stamps.iter().map(ns).collect());
-        }
-    });
-    all
+fn capture(object: &Tracked, at: usize) -> Value {
+    let json = object.captures.get(at).map_or("", String::as_str);
+    serde_json::from_str(json).unwrap_or_default()
+}
+
+/// Hosts with the first port; `node` is the address for a NodePort.
+fn addresses(word: &str, object: &Tracked, node: &str) -> Vec<String> {
+    let list = |at| capture(object, at).as_array().cloned().unwrap_or_default();
+    let port = |key: &str| capture(object, 2).get(key).and_then(Value::as_u64);
+    let host = |one: Value| one.get("ip").or_else(|| one.get("hostname")).cloned();
+    let (hosts, port) = match word {
+        "clusterip" => (list(1), port("port")),
+        "nodeport" => (vec![node.into()], port("nodePort")),
+        _ => (list(3).into_iter().filter_map(host).collect(), port("port")),
+    };
+    let port = port.unwrap_or(80);
+    let with_port = |host: &str| match host.contains(':') {
+        true => format!("[{host}]:{port}"),
+        false => format!("{host}:{port}"),
+    };
+    let hosts = hosts.iter().filter_map(Value::as_str);
+    hosts.map(with_port).collect()
+}
+
+fn is_assigned_later(word: &str) -> bool {
+    matches!(word, "loadbalancer" | "ingress")
 }
 
 fn is_reached(stamps: &[u64], at: usize) -> bool {

@@ -1,23 +1,18 @@
-//! `TestMetrics`: restarts of containers in `kube-system`, processes killed for lack of memory, CPU and memory, and by
-//! Prometheus the times of the scheduler. `SystemPodMetrics`, `ClusterOOMsTracker` and `ResourceUsageSummary` are parts of it.
+//! `TestMetrics`: restarts of containers in `kube-system`, processes killed for lack of memory, CPU and memory, and the
+//! metrics of the control plane. `SystemPodMetrics`, `ClusterOOMsTracker` and `ResourceUsageSummary` are parts of it.
 
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{
+    control_plane::{Scheduling, report_metrics},
     ooms,
-    prometheus::{ask_scheduler, window_since},
-    usage::{Samples, Usage},
+    usage::{Kubelets, Usage},
 };
 use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, Trouble};
 use crate::summaries::{SystemContainer, SystemPod, SystemPodMetrics};
-
-/// Warning to the user before the run.
-pub(super) const LEFT_OUT: &str = "TestMetrics goes without what needs a login on the control plane (CPUProfile, MemoryProfile, BlockProfile, \
-     EtcdMetrics), without MetricsForE2E, and without --prometheus also without SchedulingMetrics; what API servers say of \
-     themselves and of etcd is in the report";
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -26,6 +21,7 @@ pub enum Task {
         tracks_ooms: bool,
         /// `None` if CPU and memory are not measured.
         usage: Option<Usage>,
+        has_scheduler: bool,
     },
     Pause,
     Resume,
@@ -33,7 +29,8 @@ pub enum Task {
         /// `None` if the test does not ask for restarts.
         limits: Option<RestartLimits>,
         ooms: Option<ooms::Allowed>,
-        has_scheduler: bool,
+        /// True if `MetricsForE2E` has the metrics of kubelets.
+        has_kubelets: bool,
     },
 }
 
@@ -52,10 +49,9 @@ pub(crate) type Restarts = BTreeMap<(String, String), u64>;
 
 #[derive(Default)]
 pub(crate) struct Started {
-    start_ns: u64,
-    usage: Option<Usage>,
-    /// `None` if the user named a Prometheus.
-    samples: Option<Samples>,
+    usage: Option<(Usage, Kubelets)>,
+    /// `None` unless the method is `TestMetrics`.
+    scheduling: Option<Scheduling>,
     /// `None` if restarts are not counted.
     restarts: Option<Restarts>,
     ooms: Option<ooms::Started>,
@@ -81,12 +77,14 @@ impl Task {
             "ResourceUsageSummary" | "TestMetrics" => Some(Usage::read(fields)?),
             _ => None,
         };
+        let has_kubelets = fields.boolean("gatherKubeletsMetrics")?.unwrap_or(false);
         fields.ignore_rest();
         Ok(match (verb, method) {
             ("start", _) => Some(Self::Start {
                 counts_restarts,
                 tracks_ooms: ooms.is_some(),
                 usage,
+                has_scheduler: method == "TestMetrics",
             }),
             ("pauseSystemPodMetrics", "TestMetrics") | ("pause", "SystemPodMetrics") => {
                 Some(Self::Pause)
@@ -97,7 +95,7 @@ impl Task {
             ("gather", _) => Some(Self::Gather {
                 limits,
                 ooms,
-                has_scheduler: method == "TestMetrics",
+                has_kubelets,
             }),
             _ => None,
         })
@@ -108,28 +106,21 @@ impl Task {
         identifier: &str,
         execution: &mut Execution<'_>,
     ) -> Result<(), Trouble> {
-        let has_prometheus = execution.has_prometheus()?;
         let kept = &mut execution.started.system_pods;
         match self {
             Self::Start {
                 counts_restarts,
                 tracks_ooms,
                 usage,
+                has_scheduler,
             } => kept.start(|| {
                 let mut started = Started {
-                    start_ns: run::now_ns(),
-                    usage: usage.clone(),
+                    usage: usage.as_ref().map(|usage| (usage.clone(), usage.start())),
+                    scheduling: has_scheduler.then(Scheduling::start),
                     ..Started::default()
                 };
                 if *counts_restarts {
                     started.restarts = Some(restarts(&pods()?));
-                }
-                if let Some(usage) = usage
-                    && !has_prometheus
-                {
-                    let mut samples = Samples::default();
-                    samples.look(usage);
-                    started.samples = Some(samples);
                 }
                 if *tracks_ooms {
                     started.ooms = Some(ooms::Started::now(execution.shared.context)?);
@@ -151,17 +142,17 @@ impl Task {
             Self::Gather {
                 limits,
                 ooms,
-                has_scheduler,
+                has_kubelets,
             } => {
-                let started = match kept.take() {
+                let mut started = match kept.take() {
                     Err(trouble) if limits.is_some() || ooms.is_some() => return Err(trouble),
                     started => started.unwrap_or_default(),
                 };
-                let is_measured = gather_usage(identifier, &started, execution)?;
-                execution.is_left_out = !is_measured && !has_scheduler;
-                if has_prometheus && *has_scheduler {
-                    let window = window_since(started.start_ns);
-                    ask_scheduler("SchedulingMetrics", identifier, &window, execution)?;
+                let is_measured = gather_usage(identifier, started.usage.take(), execution)?;
+                execution.is_left_out = !is_measured && started.scheduling.is_none();
+                if let Some(scheduling) = &started.scheduling {
+                    scheduling.gather(identifier, execution)?;
+                    report_metrics(*has_kubelets, identifier, execution)?;
                 }
                 gather(limits.as_ref(), ooms.as_ref(), started, execution)
             }
@@ -171,8 +162,8 @@ impl Task {
 
 impl Started {
     pub(super) fn look_in_passing(&mut self) {
-        if let (Some(usage), Some(samples)) = (&self.usage, &mut self.samples) {
-            samples.look(usage);
+        if let Some((_, kubelets)) = &mut self.usage {
+            kubelets.look();
         }
     }
 }
@@ -219,14 +210,13 @@ impl RestartLimits {
 /// Returns false if CPU and memory were to be measured, and there are no numbers.
 fn gather_usage(
     identifier: &str,
-    started: &Started,
+    started: Option<(Usage, Kubelets)>,
     execution: &mut Execution<'_>,
 ) -> Result<bool, Trouble> {
-    let Some(usage) = &started.usage else {
+    let Some((usage, kubelets)) = started else {
         return Ok(true);
     };
-    let samples = started.samples.as_ref();
-    let violations = usage.gather(identifier, started.start_ns, samples, execution)?;
+    let violations = usage.gather(identifier, kubelets, execution)?;
     let is_measured = violations.is_some();
     for violation in violations.into_iter().flatten() {
         execution.problem("resource-constraints", violation);

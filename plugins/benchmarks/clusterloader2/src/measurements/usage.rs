@@ -1,4 +1,6 @@
-//! `ResourceUsageSummary`: CPU and memory of system pods, by a Prometheus that asks the kubelets, else by metrics-server.
+//! `ResourceUsageSummary`: CPU and memory of system pods and of the nodes' own services.
+
+mod kubelets;
 
 use std::collections::BTreeMap;
 
@@ -6,18 +8,12 @@ use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 use workload::label;
 
-use super::SEC;
-use super::prometheus::{ask, value_of, window_since};
+use super::control_plane::not_measured;
 use crate::cl2::decode::{Fields, invalid};
 use crate::cl2::source::Sources;
 use crate::execute::{Execution, Trouble};
 
-/// Warning to the user before a run without a Prometheus.
-pub(super) const OTHERWISE: &str = "CPU and memory of system pods (ResourceUsageSummary) are those of the cluster's metrics-server; without \
-     one, and without --prometheus URL, they are not measured";
-
-/// metrics-server has new numbers every 15 s.
-const EVERY_NS: u64 = 15 * SEC;
+pub(super) use kubelets::Kubelets;
 
 /// Pods whose CPU and memory are measured, and the limits.
 #[derive(Clone, Debug)]
@@ -77,66 +73,41 @@ impl Usage {
         Ok(())
     }
 
+    pub(super) fn start(&self) -> Kubelets {
+        Kubelets::start(&self.namespace)
+    }
+
     /// Reports percentiles of CPU and memory over the time of the test, and returns a sentence for each missed limit;
     /// `None` if there are no numbers.
     pub(super) fn gather(
         &self,
         identifier: &str,
-        start_ns: u64,
-        samples: Option<&Samples>,
+        mut kubelets: Kubelets,
         execution: &Execution<'_>,
     ) -> Result<Option<Vec<String>>, Trouble> {
-        let window = window_since(start_ns);
+        kubelets.stop();
         let mut summary = BTreeMap::new();
         for percent in [50, 90, 99, 100] {
-            let used = match samples {
-                Some(samples) => samples.percentile(percent),
-                None => self.by_prometheus(percent as f64 / 100.0, &window)?,
-            };
+            let used = kubelets.percentile(percent);
             for one in &used {
                 one.report(percent, identifier, execution);
             }
             summary.insert(percent.to_string(), used);
         }
         if summary.values().all(Vec::is_empty) {
-            let why = match samples {
-                Some(samples) => format!("no --prometheus, and {}", samples.why),
-                None => format!(
-                    "Prometheus has no numbers of system pods for the last {window}; does it look at the kubelets?"
-                ),
-            };
-            let message = format!("{identifier}: ResourceUsageSummary is not measured: {why}");
-            run::report_finding("warning", "not-measured", &message);
+            let none = || Failure::new("not-found", "no kubelet told of a container");
+            let what = format!("{identifier}: ResourceUsageSummary");
+            not_measured(&what, kubelets.why.unwrap_or_else(none))?;
             return Ok(None);
+        }
+        if let Some(why) = kubelets.why {
+            not_measured(
+                &format!("{identifier}: a part of ResourceUsageSummary"),
+                why,
+            )?;
         }
         execution.document("ResourceUsageSummary", &summary);
         Ok(Some(self.violations(&summary["99"])))
-    }
-
-    fn by_prometheus(&self, quantile: f64, window: &str) -> Result<Vec<Used>, Trouble> {
-        let containers = format!(
-            r#"{{namespace="{}", container!="", container!="POD"}}"#,
-            self.namespace
-        );
-        let cpu = format!("rate(container_cpu_usage_seconds_total{containers}[2m])");
-        let memory = format!("container_memory_working_set_bytes{containers}");
-        let mut all: BTreeMap<String, Used> = BTreeMap::new();
-        for (is_cpu, expression) in [(true, cpu), (false, memory)] {
-            let samples = ask(&format!(
-                "quantile_over_time({quantile}, (sum by (pod, container) ({expression}))[{window}:10s])"
-            ))?;
-            for sample in samples {
-                let pod = value_of(&sample, "pod");
-                let container = format!("{pod}/{}", value_of(&sample, "container"));
-                let used = all.entry(container).or_default();
-                match is_cpu {
-                    true => used.cpu = sample.value,
-                    false => used.memory = sample.value as u64,
-                }
-            }
-        }
-        let all = all.into_iter();
-        Ok(all.map(|(name, used)| Used { name, ..used }).collect())
     }
 
     fn violations(&self, all: &[Used]) -> Vec<String> {
@@ -175,75 +146,6 @@ impl Used {
             ];
             run::report_metric(name, value, unit, &labels);
         }
-    }
-}
-
-/// What metrics-server said of containers until now.
-#[derive(Debug, Default)]
-pub(super) struct Samples {
-    next_ns: u64,
-    /// Cores and bytes, by `pod/container`.
-    by_container: BTreeMap<String, (Vec<f64>, Vec<u64>)>,
-    /// Why there are none.
-    why: String,
-}
-
-impl Samples {
-    pub(super) fn look(&mut self, usage: &Usage) {
-        if run::now_ns() < self.next_ns {
-            return;
-        }
-        self.next_ns = run::now_ns() + EVERY_NS;
-        let kind = Kind::new("metrics.k8s.io/v1beta1", "PodMetrics");
-        match cluster::list(&kind, &Scope::namespace(&usage.namespace)) {
-            Ok(pods) => {
-                self.why = "metrics-server knows no pods".to_owned();
-                pods.iter().for_each(|pod| self.add(pod));
-            }
-            Err(failure) => {
-                self.why = format!("metrics-server does not answer: {}", failure.message);
-                // On clusters without metrics-server, asking again and again would hold up the test.
-                if self.by_container.is_empty() {
-                    self.next_ns = u64::MAX;
-                }
-            }
-        }
-    }
-
-    fn add(&mut self, pod: &str) {
-        let pod: Value = serde_json::from_str(pod).unwrap_or_default();
-        let name = pod.pointer("/metadata/name").and_then(Value::as_str);
-        let containers = pod.get("containers").and_then(Value::as_array);
-        for container in containers.into_iter().flatten() {
-            let own_name = container.get("name").and_then(Value::as_str);
-            let used = |pointer: &str| container.pointer(pointer);
-            let cpu = used("/usage/cpu").and_then(quantity::milli);
-            let memory = used("/usage/memory").and_then(quantity::whole);
-            if let (Some(name), Some(own_name), Some(cpu), Some(memory)) =
-                (name, own_name, cpu, memory)
-            {
-                let container = self.by_container.entry(format!("{name}/{own_name}"));
-                let (cores, bytes) = container.or_default();
-                cores.push(cpu as f64 / 1000.0);
-                bytes.push(memory.unsigned_abs());
-            }
-        }
-    }
-
-    /// By nearest rank, as in ClusterLoader2.
-    fn percentile(&self, percent: usize) -> Vec<Used> {
-        let of_container = |(name, (cores, bytes)): (&String, &(Vec<f64>, Vec<u64>))| {
-            let rank = (cores.len() * percent).div_ceil(100).saturating_sub(1);
-            let (mut cores, mut bytes) = (cores.clone(), bytes.clone());
-            cores.sort_by(f64::total_cmp);
-            bytes.sort_unstable();
-            Used {
-                name: name.clone(),
-                cpu: cores.get(rank).copied().unwrap_or_default(),
-                memory: bytes.get(rank).copied().unwrap_or_default(),
-            }
-        };
-        self.by_container.iter().map(of_container).collect()
     }
 }
 

@@ -196,7 +196,7 @@ impl ByPrometheus {
 
 /// Like Prometheus' `histogram_quantile`: assumes that values are spread evenly within their bucket, and that values
 /// above the last bound are equal to it.
-fn quantile_ns(times: &BTreeMap<u64, u64>, q: f64) -> u64 {
+pub(crate) fn quantile_ns(times: &BTreeMap<u64, u64>, q: f64) -> u64 {
     let rank = q * times.values().last().copied().unwrap_or(0) as f64;
     let (mut above_ns, mut below) = (0, 0);
     for (&bound_ns, &count) in times {

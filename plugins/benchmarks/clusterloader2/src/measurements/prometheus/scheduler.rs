@@ -10,14 +10,14 @@ use crate::execute::{Execution, Trouble};
 use crate::summaries::{LatencyMetric, SchedulingMetrics};
 
 /// The scheduler's histograms.
-const E2E: &str = "scheduler_pod_scheduling_sli_duration_seconds";
-const ALGORITHM: &str = "scheduler_scheduling_algorithm_duration_seconds";
-const PREEMPTION: &str = "scheduler_scheduling_algorithm_preemption_evaluation_seconds";
-const EXTENSION_POINT: &str = "scheduler_framework_extension_point_duration_seconds";
+pub(crate) const E2E: &str = "scheduler_pod_scheduling_sli_duration_seconds";
+pub(crate) const ALGORITHM: &str = "scheduler_scheduling_algorithm_duration_seconds";
+pub(crate) const PREEMPTION: &str = "scheduler_scheduling_algorithm_preemption_evaluation_seconds";
+pub(crate) const EXTENSION_POINT: &str = "scheduler_framework_extension_point_duration_seconds";
 /// Requests by which the scheduler places a pod on its node.
 const BINDINGS: &str = r#"verb="POST", resource="pods", subresource="binding", code="201""#;
 /// Extension points that ClusterLoader2 reports, even if they were never called.
-const EXTENSION_POINTS: [&str; 11] = [
+pub(crate) const EXTENSION_POINTS: [&str; 11] = [
     "PreFilter",
     "Filter",
     "PostFilter",
@@ -54,8 +54,6 @@ pub(in crate::measurements) fn ask_scheduler(
     for point in EXTENSION_POINTS {
         by_point.entry(point.to_owned()).or_default();
     }
-    report_quantiles("scheduling_e2e", &e2e, identifier, execution);
-    report_quantiles("scheduling_algorithm", &algorithm, identifier, execution);
     let summary = SchedulingMetrics {
         framework_extension_point_duration: by_point,
         // Most tests preempt no pods, so that this histogram is empty.
@@ -63,12 +61,24 @@ pub(in crate::measurements) fn ask_scheduler(
         e2e_scheduling_latency: e2e,
         scheduling_latency: algorithm,
     };
+    report(method, &summary, identifier, execution);
+    Ok(true)
+}
+
+pub(crate) fn report(
+    method: &str,
+    summary: &SchedulingMetrics,
+    identifier: &str,
+    execution: &Execution<'_>,
+) {
+    let (e2e, algorithm) = (&summary.e2e_scheduling_latency, &summary.scheduling_latency);
+    report_quantiles("scheduling_e2e", e2e, identifier, execution);
+    report_quantiles("scheduling_algorithm", algorithm, identifier, execution);
     let name = match method {
         "SchedulingMetrics" => method.to_owned(),
         _ => format!("{identifier}_{method}"),
     };
-    execution.document(&name, &summary);
-    Ok(true)
+    execution.document(&name, summary);
 }
 
 /// Reports the most pods that were placed in a second, and returns a sentence if these are fewer than `least`.

@@ -40,18 +40,18 @@ fn containers_may_use_what_the_file_says() {
 
 /// As `ComputePercentiles` in ClusterLoader2's `resource.go`.
 #[test]
-fn percentiles_are_those_of_what_metrics_server_said() {
-    let mut samples = Samples::default();
-    for (cpu, memory) in [("250m", "3Ki"), ("1500000000n", "1Ki"), ("1u", "2Ki")] {
-        let usage = json!({"cpu": cpu, "memory": memory});
-        let pod =
-            json!({"metadata": {"name": "a"}, "containers": [{"name": "etcd", "usage": usage}]});
-        samples.add(&pod.to_string());
+fn percentiles_are_those_of_what_kubelets_said() {
+    let mut kubelets = Kubelets::default();
+    for (cpu, memory) in [(250_000_000, 3072), (1_500_000_000, 1024), (1000, 2048)] {
+        let container = json!({"name": "kubelet", "cpu": {"usageNanoCores": cpu}, "memory": {"workingSetBytes": memory}});
+        let summary =
+            json!({"node": {"systemContainers": [container, {"name": "without-numbers"}]}});
+        kubelets.add("a", summary.to_string().as_bytes());
     }
     let used = |percent| {
-        let all = samples.percentile(percent);
-        (all[0].name.clone(), all[0].cpu, all[0].memory)
+        let all = kubelets.percentile(percent);
+        (all.len(), all[0].name.clone(), all[0].cpu, all[0].memory)
     };
-    assert_eq!(used(50), ("a/etcd".to_owned(), 0.25, 2048));
-    assert_eq!(used(99), ("a/etcd".to_owned(), 1.5, 3072));
+    assert_eq!(used(50), (1, "a/kubelet".to_owned(), 0.25, 2048));
+    assert_eq!(used(99), (1, "a/kubelet".to_owned(), 1.5, 3072));
 }

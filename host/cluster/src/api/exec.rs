@@ -1,0 +1,151 @@
+//! Runs a command in a container, by the protocol `v4.channel.k8s.io` over a WebSocket.
+//!
+//! Commands get no input, so frames are only read. The first byte of a message says which stream it belongs to.
+
+use std::{io, time::Duration};
+
+use bytes::Bytes;
+use http::{Request, StatusCode, header};
+use http_body_util::{BodyExt as _, Limited};
+use hyper_util::rt::TokioIo;
+use kube::client::Body;
+use serde_json::Value;
+use tokio::io::{AsyncRead, AsyncReadExt as _};
+
+use super::{
+    Cluster,
+    discovery::Resource,
+    failure::{ApiFailure, Code},
+    place::Place,
+};
+
+const DEADLINE: Duration = Duration::from_secs(600);
+/// The key only shows that the server knows WebSockets, so any 16 bytes will do.
+const KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
+/// So much of the end of standard error is in the message of a failure.
+const LAST_WORDS_BYTES: usize = 500;
+
+/// Opcodes of frames (RFC 6455).
+const BINARY: u8 = 2;
+const CLOSE: u8 = 8;
+
+#[derive(Clone, Debug)]
+pub struct Command {
+    pub namespace: String,
+    pub pod: String,
+    pub container: String,
+    pub words: Vec<String>,
+}
+
+/// Standard input, output and error, and the `Status` with which the command ended.
+type Streams = [Vec<u8>; 4];
+
+impl Cluster {
+    /// The command's standard output. An exit code other than 0 is a failure.
+    pub(crate) async fn exec(
+        &self,
+        pods: &Resource,
+        command: &Command,
+        most_bytes: usize,
+    ) -> Result<Bytes, ApiFailure> {
+        let path = Place::object(pods, &command.namespace, &command.pod, "exec")?.path;
+        // Messages leave out the words, which may hold a token.
+        let what = format!("GET {path}");
+        let query = form_urlencoded::Serializer::new(String::from("stdout=true&stderr=true"))
+            .append_pair("container", &command.container)
+            .extend_pairs(command.words.iter().map(|word| ("command", word)))
+            .finish();
+        let request = Request::get(format!("{path}?{query}"))
+            .header(header::CONNECTION, "Upgrade")
+            .header(header::UPGRADE, "websocket")
+            .header(header::SEC_WEBSOCKET_VERSION, "13")
+            .header(header::SEC_WEBSOCKET_KEY, KEY)
+            .header(header::SEC_WEBSOCKET_PROTOCOL, "v4.channel.k8s.io")
+            .body(Body::empty())
+            .map_err(|error| ApiFailure::invalid(format!("{what}: {error}")))?;
+        let exchange = async {
+            let answer = self.client().send(request).await;
+            let answer = answer.map_err(|error| ApiFailure::connection(&what, &error))?;
+            if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
+                let (head, body) = answer.into_parts();
+                let body = Limited::new(body, most_bytes).collect().await;
+                let body = body.map(|body| body.to_bytes()).unwrap_or_default();
+                let status = head.status.as_u16();
+                return Err(ApiFailure::answer(&what, status, &head.headers, &body));
+            }
+            let socket = hyper::upgrade::on(answer).await;
+            let socket = socket.map_err(|error| ApiFailure::connection(&what, &error))?;
+            match read(TokioIo::new(socket), most_bytes).await {
+                Ok(Some(streams)) => output(streams, &command.pod),
+                Ok(None) => {
+                    let message = format!("{what}: the command wrote more than {most_bytes} bytes");
+                    Err(ApiFailure::own(Code::TooLarge, message))
+                }
+                Err(error) => Err(ApiFailure::connection(&what, &error)),
+            }
+        };
+        let ended = tokio::time::timeout(DEADLINE, exchange).await;
+        ended.unwrap_or_else(|_| Err(ApiFailure::deadline(&what, DEADLINE)))
+    }
+}
+
+/// `None` if there are more bytes than `most`.
+async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Option<Streams>> {
+    let mut streams = Streams::default();
+    let (mut left, mut stream) = (most as u64, 0);
+    loop {
+        let opcode = match socket.read_u8().await {
+            Ok(first) => first & 0x0f,
+            // Kubelets may hang up without a frame that says so.
+            Err(_) if !streams[3].is_empty() => CLOSE,
+            Err(error) => return Err(error),
+        };
+        if opcode == CLOSE {
+            return Ok(Some(streams));
+        }
+        let length = match socket.read_u8().await? {
+            126 => socket.read_u16().await?.into(),
+            127 => socket.read_u64().await?,
+            short => u64::from(short),
+        };
+        let Some(rest) = left.checked_sub(length) else {
+            return Ok(None);
+        };
+        left = rest;
+        let mut payload = vec![0; length as usize];
+        socket.read_exact(&mut payload).await?;
+        let data = match (opcode, payload.split_first()) {
+            (BINARY, Some((first, data))) => {
+                stream = usize::from(*first);
+                data
+            }
+            // The frame continues a message.
+            (0, _) => &payload,
+            _ => continue,
+        };
+        if let Some(stream) = streams.get_mut(stream) {
+            stream.extend_from_slice(data);
+        }
+    }
+}
+
+fn output([_, output, errors, status]: Streams, pod: &str) -> Result<Bytes, ApiFailure> {
+    let status: Value = serde_json::from_slice(&status).unwrap_or_default();
+    if status["status"] == "Success" {
+        return Ok(output.into());
+    }
+    let how = match status.pointer("/details/causes/0") {
+        Some(cause) if cause["reason"] == "ExitCode" => {
+            format!("exit code {}", cause["message"].as_str().unwrap_or("?"))
+        }
+        // The message of the status may repeat the command.
+        _ => "no exit code".to_owned(),
+    };
+    let (_, last) = errors.split_at(errors.len().saturating_sub(LAST_WORDS_BYTES));
+    let last = String::from_utf8_lossy(last);
+    let message = format!("the command in pod {pod} ended with {how}: {}", last.trim());
+    Err(ApiFailure::own(Code::Failed, message))
+}
+
+#[cfg(test)]
+mod tests;

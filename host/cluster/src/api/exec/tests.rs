@@ -1,0 +1,34 @@
+use super::*;
+
+fn frame(first: u8, payload: &[u8]) -> Vec<u8> {
+    let length = match u8::try_from(payload.len()) {
+        Ok(short @ ..126) => vec![short],
+        _ => [&[126][..], &(payload.len() as u16).to_be_bytes()].concat(),
+    };
+    [&[first][..], &length, payload].concat()
+}
+
+#[tokio::test]
+async fn messages_in_pieces_are_joined_by_stream() {
+    let frames = [
+        frame(0x02, b"\x01one "),
+        frame(0x89, b"ping"),
+        frame(0x80, &[b'x'; 200]),
+        frame(0x82, b"\x02no route"),
+        frame(0x82, b"\x09unknown"),
+        frame(0x82, b"\x03{\"status\":\"Success\"}"),
+    ]
+    .concat();
+    let streams = read(&frames[..], 1000).await.unwrap().unwrap();
+    let expected = format!("one {}", "x".repeat(200));
+    assert_eq!(output(streams, "p").unwrap(), expected);
+    assert_eq!(read(&frames[..], 100).await.unwrap(), None);
+    read(&frames[..30], 1000).await.unwrap_err();
+}
+
+#[test]
+fn a_command_without_a_status_has_failed() {
+    let streams = [vec![], b"half".to_vec(), b"no route\n".to_vec(), vec![]];
+    let failure = output(streams, "p").unwrap_err();
+    assert!(failure.message.ends_with("no exit code: no route"));
+}

@@ -1,0 +1,51 @@
+//! Requests whose answers are no objects: a path as it is, and commands in containers. They are not retried.
+
+use bytes::Bytes;
+
+use super::Session;
+use crate::{
+    access::grant::{Request, Verb},
+    api::{ApiFailure, Command},
+};
+
+/// Largest answer.
+const MOST_BYTES: usize = 8 << 20;
+/// The metrics of a large cluster's API server are longer.
+const MOST_BYTES_OF_METRICS: usize = 64 << 20;
+
+#[derive(Clone, Debug)]
+pub enum RawRequest {
+    /// Path and query.
+    Get(String),
+    Exec(Command),
+}
+
+impl Session {
+    pub fn decide_raw(&self, request: &RawRequest) -> Result<(), ApiFailure> {
+        match request {
+            RawRequest::Get(path) => self.gate.decide_path(path),
+            RawRequest::Exec(command) => self.decide(&Request {
+                verb: Verb::Create,
+                group: "",
+                resource: "pods",
+                subresource: "exec",
+                namespace: Some(&command.namespace),
+                name: Some(&command.pod),
+            }),
+        }
+    }
+
+    pub async fn send_raw(&self, request: &RawRequest) -> Result<Bytes, ApiFailure> {
+        self.decide_raw(request)?;
+        match request {
+            RawRequest::Get(path) if path == "/metrics" => {
+                self.cluster.get_path(path, MOST_BYTES_OF_METRICS).await
+            }
+            RawRequest::Get(path) => self.cluster.get_path(path, MOST_BYTES).await,
+            RawRequest::Exec(command) => {
+                let pods = self.resource("v1", "Pod").await?;
+                self.cluster.exec(&pods, command, MOST_BYTES).await
+            }
+        }
+    }
+}

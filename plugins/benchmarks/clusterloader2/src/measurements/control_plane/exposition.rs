@@ -1,0 +1,88 @@
+//! Metrics in Prometheus' text format, written as Go writes its `model.Samples` in JSON.
+
+use std::collections::BTreeMap;
+
+use serde::{Serialize, Serializer};
+use serde_json::json;
+
+/// Lines by the names of their metrics. Each is read only when it is written: an API server has 100 000 and more.
+pub(super) type Metrics<'a> = BTreeMap<&'a str, Vec<Line<'a>>>;
+
+pub(super) struct Line<'a> {
+    name: &'a str,
+    rest: &'a str,
+}
+
+pub(super) struct Sample<'a> {
+    /// Labels, with the name as `__name__`.
+    pub(super) metric: BTreeMap<&'a str, String>,
+    pub(super) value: f64,
+}
+
+pub(super) fn by_name(text: &str) -> Metrics<'_> {
+    let mut all = Metrics::new();
+    for line in text.lines().filter(|line| !line.starts_with('#')) {
+        if let Some(end) = line.find(['{', ' ']) {
+            let (name, rest) = line.split_at(end);
+            all.entry(name).or_default().push(Line { name, rest });
+        }
+    }
+    all
+}
+
+impl<'a> Line<'a> {
+    /// `None` if the line is malformed.
+    pub(super) fn sample(&self) -> Option<Sample<'a>> {
+        let mut metric = BTreeMap::from([("__name__", self.name.to_owned())]);
+        let mut rest = self.rest;
+        while let Some(labels) = rest.strip_prefix(['{', ',']) {
+            rest = labels;
+            if rest.starts_with('}') {
+                break;
+            }
+            let (key, quoted) = rest.split_once("=\"")?;
+            let (mut chars, mut value) = (quoted.chars(), String::new());
+            loop {
+                value.push(match chars.next()? {
+                    '"' => break,
+                    '\\' => chars.next().map(|c| if c == 'n' { '\n' } else { c })?,
+                    c => c,
+                });
+            }
+            metric.insert(key, value);
+            rest = chars.as_str();
+        }
+        let value = rest.trim_start_matches('}').split_whitespace().next()?;
+        let value = value.parse().ok()?;
+        Some(Sample { metric, value })
+    }
+}
+
+impl Serialize for Line<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let written = self.sample().map(|Sample { metric, value }| {
+            let value = match value {
+                f64::INFINITY => "+Inf".to_owned(),
+                f64::NEG_INFINITY => "-Inf".to_owned(),
+                value => value.to_string(),
+            };
+            json!({"metric": metric, "value": [0, value]})
+        });
+        written.serialize(serializer)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn samples_are_written_as_in_go() {
+        let text = "# TYPE a gauge\na{b=\"x\\\"},\\n\",c=\"\"} 1.5e+09\n\nup +Inf 7\nup{cut=\"\n";
+        let expected = json!({
+            "a": [{"metric": {"__name__": "a", "b": "x\"},\n", "c": ""}, "value": [0, "1500000000"]}],
+            "up": [{"metric": {"__name__": "up"}, "value": [0, "+Inf"]}, null],
+        });
+        assert_eq!(json!(by_name(text)), expected);
+    }
+}

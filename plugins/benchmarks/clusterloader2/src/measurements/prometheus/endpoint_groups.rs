@@ -1,0 +1,65 @@
+//! `NegLatency`: how long GKE's controller of network endpoint groups takes.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::Failure;
+
+use super::{ask, value_of};
+use crate::cl2::decode::Fields;
+use crate::execute::{Execution, Trouble};
+
+/// Name in the summary, histogram, beginning of the keys of its limit, and the default of the limit in seconds.
+#[rustfmt::skip]
+const HISTOGRAMS: [(&str, &str, &str, f64); 3] = [
+    ("neg_initialization", "initialization_duration_seconds_bucket", "negInit", 16.0),
+    ("neg_attach_endpoint", r#"operation_duration_seconds_bucket{operation="Attach"}"#, "negAttach", 64.0),
+    ("neg_detach_endpoint", r#"operation_duration_seconds_bucket{operation="Detach"}"#, "negDetach", 32.0),
+];
+
+/// For each histogram: the bound of a bucket in seconds, and the percentage that must be in it.
+#[derive(Clone, Debug)]
+pub struct Limits(Vec<(f64, f64)>);
+
+impl Limits {
+    pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
+        let mut limits = Vec::new();
+        for (.., key, seconds) in HISTOGRAMS {
+            let mut read = |end: &str, default: f64| {
+                let number = fields.number(&format!("{key}{end}"))?;
+                Ok::<_, Failure>(number.filter(|number| *number != 0.0).unwrap_or(default))
+            };
+            limits.push((read("BucketSLO", seconds)?, read("PercentileSLO", 95.0)?));
+        }
+        Ok(Self(limits))
+    }
+
+    pub(super) fn ask(
+        &self,
+        window: &str,
+        execution: &Execution<'_>,
+    ) -> Result<Vec<String>, Trouble> {
+        let (mut summary, mut violations) = (BTreeMap::new(), Vec::new());
+        for ((name, histogram, ..), (seconds, percent)) in HISTOGRAMS.into_iter().zip(&self.0) {
+            let samples = ask(&format!(
+                "sum(sum_over_time(neg_controller_neg_{histogram}[{window}])) by (le)"
+            ))?;
+            let buckets = samples
+                .iter()
+                .map(|one| (value_of(one, "le"), one.value.round() as u64));
+            let buckets: BTreeMap<String, u64> = buckets.collect();
+            let at_most = |bound: f64| {
+                let bucket = buckets.iter().find(|(le, _)| le.parse() == Ok(bound));
+                bucket.map_or(0.0, |(_, count)| *count as f64)
+            };
+            let within = 100.0 * at_most(*seconds) / at_most(f64::INFINITY);
+            if within < *percent {
+                violations.push(format!(
+                    "{name}: {within:.1} % took {seconds} s at most, {percent} % were to"
+                ));
+            }
+            summary.extend((!buckets.is_empty()).then_some((name, buckets)));
+        }
+        execution.document("NegLatency", &summary);
+        Ok(violations)
+    }
+}

@@ -1,0 +1,44 @@
+//! `WindowsResourceUsagePrometheus`: what windows_exporter says of nodes at the end of a test.
+
+use super::{ask, value_of};
+use crate::execute::{Execution, Trouble};
+use crate::summaries::{DataItem, PerfData};
+
+const MIB: f64 = 1024.0 * 1024.0;
+
+/// Name of the summary, of its number, unit and label; what the value is divided by; query.
+#[rustfmt::skip]
+const SUMMARIES: [([&str; 4], f64, &str); 7] = [
+    (["WindowsCPUUsagePrometheus", "CPU_Usage", "%", "Process"], 1.0,
+     r#"topk(10, sum by (process) (irate(windows_process_cpu_time_total{process!~"Idle|Total|System"}[5m]) / on(job) group_left windows_cs_logical_processors) * 100)"#),
+    (["WindowsMemoryUsagePrometheus", "Memory_Usage", "MB", "Process"], MIB,
+     r#"topk(10, sum by (process) (windows_process_working_set_bytes{process!~"Idle|Total|System"}))"#),
+    (["WindowsNodeStorage", "Storage_Used", "GB", "Volume"], 1024.0 * MIB, "sum by (volume) (windows_logical_disk_size_bytes)"),
+    (["WindowsOpenFiles", "Open File Handles", "Handles", "Job"], 1.0, r#"sum(process_open_fds{service="windows-exporter"})"#),
+    (["WindowsProcesses", "Process Handles", "Handles", "Process"], 1.0,
+     r#"topk(10, sum by (process) (windows_process_io_bytes_total{process!~"Idle|Total|System"}))"#),
+    (["WindowsNetwork", "Network_Bytes_Total", "MB", "NIC"], MIB, "topk(10, sum by (nic) (windows_net_bytes_total))"),
+    // ClusterLoader2 divides the count as if it were bytes, and so writes 0.
+    (["WindowsContainers", "Windows Container Count", "Containers", "Instance"], 1.0,
+     "topk(10, sum by (instance) (windows_container_count))"),
+];
+
+pub(super) fn report(execution: &Execution<'_>) -> Result<(), Trouble> {
+    for ([summary, number, unit, label], divisor, query) in SUMMARIES {
+        let items = ask(query)?.into_iter().map(|sample| DataItem {
+            data: [(
+                number.to_owned(),
+                (sample.value * 100.0 / divisor).round() / 100.0,
+            )]
+            .into(),
+            unit: unit.to_owned(),
+            labels: [(label.to_owned(), value_of(&sample, &label.to_lowercase()))].into(),
+        });
+        let data = PerfData {
+            version: "v1".to_owned(),
+            data_items: items.collect(),
+        };
+        execution.document(summary, &data);
+    }
+    Ok(())
+}

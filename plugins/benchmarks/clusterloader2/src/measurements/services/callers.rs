@@ -1,0 +1,125 @@
+//! Calls services with `curl` from pods in the cluster, as ClusterLoader2's exec service does.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::measurements::{MINUTE, SEC};
+
+const NAMESPACE: &str = "cluster-loader";
+const CONTAINER: &str = "agnhost";
+const PODS: usize = 3;
+const PODS_TIMEOUT_NS: u64 = 2 * MINUTE;
+/// Services that are called at the same time.
+const AT_ONCE: usize = 10;
+const PAUSE_NS: u64 = SEC;
+/// Between two looks at all services.
+const LOOK_NS: u64 = SEC / 10;
+/// A service is available when each of its addresses has answered three times in a row.
+const SCRIPT: &str =
+    r#"for n in 1 2 3; do for address; do curl -sSg -o /dev/null "$address" || exit; done; done"#;
+
+pub(super) struct Callers {
+    /// Name and address of its node.
+    pods: Vec<(String, String)>,
+    turn: usize,
+    next_look_ns: u64,
+    /// By uid.
+    calls: BTreeMap<String, cluster::Call>,
+    again_ns: BTreeMap<String, u64>,
+    pub(super) available_ns: BTreeMap<String, u64>,
+    /// Why the latest call failed.
+    pub(super) why: String,
+}
+
+impl Callers {
+    /// Starts the pods, unless another measurement has. Fails if they execute no commands, as on virtual nodes.
+    pub(super) fn start(registry: &str) -> Result<Self, Failure> {
+        cluster::create_namespace(NAMESPACE, &[])?;
+        let labels = json!({"feature": "exec"});
+        let image = format!("{registry}/e2e-test-images/agnhost:2.32");
+        let deployment = json!({
+            "apiVersion": "apps/v1",
+            "kind": "Deployment",
+            "metadata": {"namespace": NAMESPACE, "name": "exec-pod"},
+            "spec": {
+                "replicas": PODS,
+                "selector": {"matchLabels": labels},
+                "template": {
+                    "metadata": {"labels": labels},
+                    "spec": {"containers": [{"name": CONTAINER, "image": image}]},
+                },
+            },
+        });
+        cluster::apply(&deployment.to_string())?;
+        let pods = workload::running_pods(NAMESPACE, PODS, PODS_TIMEOUT_NS)?;
+        let text = |pod: &Value, path: &str| {
+            let text = pod.pointer(path).and_then(Value::as_str);
+            text.unwrap_or_default().to_owned()
+        };
+        let pods = pods.iter();
+        let pods = pods.map(|pod| (text(pod, "/metadata/name"), text(pod, "/status/hostIP")));
+        let mut callers = Self {
+            pods: pods.collect(),
+            turn: 0,
+            next_look_ns: 0,
+            calls: BTreeMap::new(),
+            again_ns: BTreeMap::new(),
+            available_ns: BTreeMap::new(),
+            why: String::new(),
+        };
+        workload::reply(&callers.exec(|_| Vec::new())?)?;
+        Ok(callers)
+    }
+
+    fn exec(
+        &mut self,
+        addresses: impl FnOnce(&str) -> Vec<String>,
+    ) -> Result<cluster::Call, Failure> {
+        self.turn = (self.turn + 1) % self.pods.len().max(1);
+        let (pod, node) = self.pods.get(self.turn).cloned().unwrap_or_default();
+        let shell = ["/bin/sh", "-c", SCRIPT, "sh"].map(str::to_owned);
+        let urls = addresses(&node).into_iter();
+        let urls = urls.map(|address| format!("http://{address}"));
+        let command: Vec<String> = shell.into_iter().chain(urls).collect();
+        cluster::Call::exec(NAMESPACE, &pod, CONTAINER, &command, workload::NOW)
+    }
+
+    pub(super) fn is_time(&mut self) -> bool {
+        let is_time = run::now_ns() >= self.next_look_ns;
+        if is_time {
+            self.next_look_ns = run::now_ns() + LOOK_NS;
+        }
+        is_time
+    }
+
+    pub(super) fn take_replies(&mut self) {
+        self.calls.retain(|uid, call| {
+            match call.next(0) {
+                Ok(None) => return true,
+                Ok(Some(reply)) => self.available_ns.insert(uid.clone(), reply.end_ns),
+                Err(failure) => {
+                    self.why = failure.message;
+                    self.again_ns.insert(uid.clone(), run::now_ns() + PAUSE_NS)
+                }
+            };
+            false
+        });
+    }
+
+    /// When the service is to be called; `None` if it is available or is being called.
+    pub(super) fn due_ns(&self, uid: &str) -> Option<u64> {
+        let is_due = !self.available_ns.contains_key(uid) && !self.calls.contains_key(uid);
+        is_due.then(|| self.again_ns.get(uid).copied().unwrap_or(0))
+    }
+
+    /// Does nothing if too many calls are under way. `addresses` is given the address of the calling pod's node.
+    pub(super) fn call(&mut self, uid: &str, addresses: impl FnOnce(&str) -> Vec<String>) {
+        if self.calls.len() < AT_ONCE {
+            match self.exec(addresses) {
+                Ok(call) => drop(self.calls.insert(uid.to_owned(), call)),
+                Err(failure) => self.why = failure.message,
+            }
+        }
+    }
+}

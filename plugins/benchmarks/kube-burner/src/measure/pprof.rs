@@ -1,0 +1,229 @@
+//! `pprof`: profiles of Go programs, which `curl` fetches in pods at the start of a job, at intervals, and at its end.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::{label, ms};
+
+use crate::file::{Measurement, PprofTarget};
+
+/// Of the namespace, the DaemonSet and its rights.
+const COLLECTOR: &str = "kube-burner-pprof-collector";
+const COLLECTOR_TIMEOUT_NS: u64 = 300_000_000_000;
+
+/// The profiles of one job.
+pub(super) struct Pprof {
+    job: String,
+    start_unix_us: u64,
+    targets: Vec<PprofTarget>,
+    repeated: Vec<Profile>,
+}
+
+/// A call, and the beginning of the names of its files.
+struct Profile(String, cluster::Call);
+
+impl Pprof {
+    pub(super) fn start(
+        measurement: &Measurement,
+        job: &str,
+        start_unix_us: u64,
+    ) -> Result<Self, Failure> {
+        if !measurement.node_affinity.is_empty() {
+            or_warn(start_collectors(&measurement.node_affinity))?;
+        }
+        let targets = measurement.pprof_targets.iter();
+        let targets = targets.filter(|target| !target.has_certificate());
+        let mut pprof = Self {
+            job: job.to_owned(),
+            start_unix_us,
+            targets: targets.cloned().collect(),
+            repeated: Vec::new(),
+        };
+        pprof.collect("start")?;
+        if let Ok(every_ns @ 1..) = u64::try_from(measurement.pprof_interval.ns) {
+            let every_ms = ms(every_ns).max(100);
+            pprof.repeated = pprof.call(cluster::CallTimes {
+                after_ms: every_ms,
+                every_ms,
+            })?;
+        }
+        Ok(pprof)
+    }
+
+    pub(super) fn finish(mut self) -> Result<(), Failure> {
+        for Profile(name, call) in std::mem::take(&mut self.repeated) {
+            while let Some(reply) = call.next(0).transpose() {
+                or_warn(reply.map(|reply| {
+                    let unix_s = (self.start_unix_us + reply.begin_ns / 1000) / 1_000_000;
+                    let time = rfc3339::to_the_second(unix_s.into()).replace(':', "_");
+                    report(&format!("{name}-{time}"), &reply.body);
+                }))?;
+            }
+        }
+        self.collect("end")
+    }
+
+    fn collect(&self, moment: &str) -> Result<(), Failure> {
+        run::progress(&format!("profiles at the {moment} of {}", self.job), 0, 0);
+        for Profile(name, call) in self.call(workload::NOW)? {
+            let name = format!("{name}-{}-{moment}", self.job);
+            or_warn(workload::reply(&call).map(|reply| report(&name, &reply.body)))?;
+        }
+        Ok(())
+    }
+
+    /// One call for each target and pod.
+    fn call(&self, times: cluster::CallTimes) -> Result<Vec<Profile>, Failure> {
+        let mut all = Vec::new();
+        for target in &self.targets {
+            or_warn(target.call(times).map(|calls| all.extend(calls)))?;
+        }
+        Ok(all)
+    }
+}
+
+impl PprofTarget {
+    /// A key would have to be copied into the pod.
+    pub(crate) fn has_certificate(&self) -> bool {
+        !self.cert_file.is_empty() || !self.cert.is_empty()
+    }
+
+    fn call(&self, times: cluster::CallTimes) -> Result<Vec<Profile>, Failure> {
+        let (scope, named_by) = match &self.label_selector {
+            Some(labels) => {
+                let labels = labels.iter().map(|(key, value)| format!("{key}={value}"));
+                let labels = labels.collect::<Vec<_>>().join(",");
+                (
+                    Scope::namespace(&self.namespace).labels(labels),
+                    "/metadata/name",
+                )
+            }
+            None => {
+                let running = Scope::namespace(COLLECTOR).fields("status.phase=Running");
+                (running, "/spec/nodeName")
+            }
+        };
+        let pods = cluster::list(&Kind::new("v1", "Pod"), &scope)?;
+        if pods.is_empty() {
+            let message = format!("there is no pod for the target {}", self.name);
+            return Err(Failure::new("not-found", message));
+        }
+        let call = |pod: &String| {
+            let pod: Value = serde_json::from_str(pod).unwrap_or_default();
+            let text = |path| {
+                pod.pointer(path)
+                    .and_then(Value::as_str)
+                    .unwrap_or_default()
+            };
+            let (namespace, name) = (text("/metadata/namespace"), text("/metadata/name"));
+            let container = text("/spec/containers/0/name");
+            let call = cluster::Call::exec(namespace, name, container, &self.command(), times)?;
+            Ok(Profile(format!("{}-{}", self.name, text(named_by)), call))
+        };
+        pods.iter().map(call).collect()
+    }
+
+    fn command(&self) -> Vec<String> {
+        let socket = format!("/mnt/{}", self.unix_socket_path.trim_start_matches('/'));
+        let bearer = format!("Authorization: Bearer {}", self.bearer_token);
+        let with_own_token = r#"curl -fsSLkH "Authorization: Bearer $(cat /var/run/secrets/kubernetes.io/serviceaccount/token)" "$0""#;
+        let words: &[&str] = match self.label_selector {
+            None if self.unix_socket_path.is_empty() => &["sh", "-c", with_own_token],
+            None => &["curl", "-fsSLk", "--unix-socket", &socket],
+            Some(_) if self.bearer_token.is_empty() => &["curl", "-fsSLk"],
+            Some(_) => &["curl", "-fsSLkH", &bearer],
+        };
+        let words = words.iter().copied().chain([&*self.url]);
+        words.map(str::to_owned).collect()
+    }
+}
+
+fn report(name: &str, profile: &[u8]) {
+    workload::report_packed("pprof", label("file", name), |to| to.write_all(profile));
+}
+
+/// As in kube-burner, a job goes on without a profile.
+fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
+    match result {
+        Err(failure) if failure.code != "interrupted" => {
+            let message = format!("pprof lacks a profile: {}", failure.message);
+            run::report_finding("warning", "not-measured", &message);
+            Ok(())
+        }
+        result => result,
+    }
+}
+
+/// Starts a pod in the network of each node that has these labels. The pods stay until the run ends.
+fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
+    let level = label("pod-security.kubernetes.io/enforce", "privileged");
+    cluster::create_namespace(COLLECTOR, &[level])?;
+    for object in objects(labels) {
+        cluster::apply(&object.to_string())?;
+    }
+    let end_ns = run::now_ns() + COLLECTOR_TIMEOUT_NS;
+    while run::now_ns() < end_ns {
+        let set = cluster::get(&Kind::new("apps/v1", "DaemonSet"), COLLECTOR, COLLECTOR)?;
+        let set: Value = serde_json::from_str(&set).unwrap_or_default();
+        let status = &set["status"];
+        if status["observedGeneration"] == set["metadata"]["generation"]
+            && status["numberReady"] == status["desiredNumberScheduled"]
+        {
+            return Ok(());
+        }
+        run::progress(&format!("wait for {COLLECTOR}"), 0, 0);
+        run::sleep(200)?;
+    }
+    let message = format!("not all pods of {COLLECTOR} were ready within five minutes");
+    Err(Failure::new("timeout", message))
+}
+
+fn objects(node_labels: &BTreeMap<String, String>) -> [Value; 4] {
+    let rbac = "rbac.authorization.k8s.io";
+    let metadata = json!({"namespace": COLLECTOR, "name": COLLECTOR});
+    let labels = json!({"app": COLLECTOR});
+    [
+        json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}),
+        json!({
+            "apiVersion": format!("{rbac}/v1"),
+            "kind": "ClusterRole",
+            "metadata": {"name": COLLECTOR},
+            "rules": [
+                {"nonResourceURLs": ["/debug/pprof", "/debug/pprof/*"], "verbs": ["get"]},
+                {"apiGroups": [""], "resources": ["nodes", "nodes/proxy", "nodes/stats", "nodes/metrics"], "verbs": ["get", "list"]},
+                {"apiGroups": ["security.openshift.io"], "resources": ["securitycontextconstraints"],
+                 "resourceNames": ["hostaccess"], "verbs": ["use"]},
+            ],
+        }),
+        json!({
+            "apiVersion": format!("{rbac}/v1"),
+            "kind": "ClusterRoleBinding",
+            "metadata": {"name": COLLECTOR},
+            "roleRef": {"apiGroup": rbac, "kind": "ClusterRole", "name": COLLECTOR},
+            "subjects": [{"kind": "ServiceAccount", "namespace": COLLECTOR, "name": COLLECTOR}],
+        }),
+        json!({
+            "apiVersion": "apps/v1",
+            "kind": "DaemonSet",
+            "metadata": metadata,
+            "spec": {
+                "selector": {"matchLabels": labels},
+                "template": {
+                    "metadata": {"labels": labels},
+                    "spec": {
+                        "serviceAccountName": COLLECTOR,
+                        "hostNetwork": true,
+                        "nodeSelector": node_labels,
+                        "containers": [{
+                            "name": "pprof-collector",
+                            "image": "quay.io/kube-burner/fedora-nc:latest",
+                            "command": ["sleep", "inf"],
+                            "volumeMounts": [{"name": "sockets", "mountPath": "/mnt/var/run"}],
+                        }],
+                        "volumes": [{"name": "sockets", "hostPath": {"path": "/var/run", "type": "DirectoryOrCreate"}}],
+                    },
+                },
+            },
+        }),
+    ]
+}

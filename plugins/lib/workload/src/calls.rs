@@ -1,0 +1,65 @@
+//! Commands in pods and pages of servers: the pods for them, their replies, and documents of these.
+
+use std::io::{self, Write};
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::label;
+
+/// Once, at once.
+pub const NOW: cluster::CallTimes = cluster::CallTimes {
+    after_ms: 0,
+    every_ms: 0,
+};
+
+const LOOK_MS: u64 = 200;
+/// The host keeps no longer document.
+const MOST_BYTES: usize = 4 << 20;
+
+/// Waits for the next reply; the host limits the time of each call.
+pub fn reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
+    loop {
+        if let Some(reply) = call.next(60_000)? {
+            return Ok(reply);
+        }
+    }
+}
+
+/// Waits until so many pods of a namespace run, and returns them.
+pub fn running_pods(namespace: &str, count: usize, timeout_ns: u64) -> Result<Vec<Value>, Failure> {
+    let end_ns = run::now_ns() + timeout_ns;
+    let running = Scope::namespace(namespace).fields("status.phase=Running");
+    loop {
+        let pods = cluster::list(&Kind::new("v1", "Pod"), &running)?;
+        if pods.len() >= count {
+            let pods = pods.iter().filter_map(|pod| serde_json::from_str(pod).ok());
+            return Ok(pods.collect());
+        }
+        if run::now_ns() >= end_ns {
+            let (running, seconds) = (pods.len(), timeout_ns / 1_000_000_000);
+            let message =
+                format!("{running} of {count} pods in {namespace} ran within {seconds} s");
+            return Err(Failure::new("timeout", message));
+        }
+        let what = format!("wait for pods in {namespace}");
+        run::progress(&what, pods.len() as u64, count as u64);
+        run::sleep(LOOK_MS)?;
+    }
+}
+
+/// Reports a document that is long, or no text.
+pub fn report_packed(name: &str, own: Label, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
+    match packed::pack(write) {
+        Ok(text) if text.len() <= MOST_BYTES => {
+            let labels = [own, label(packed::LABEL, packed::ENCODING)];
+            run::report_document(name, &labels, &text);
+        }
+        _ => {
+            let message = format!(
+                "{name} of {} is left out: packed, it has over 4 MiB",
+                own.value
+            );
+            run::report_finding("warning", "not-measured", &message);
+        }
+    }
+}

@@ -1,0 +1,216 @@
+//! Measurements that ask other programs of a cluster: kubelets, schedulers, workers in pods.
+
+use std::{
+    io::{self, Read as _, Write as _},
+    net::{SocketAddr, TcpListener, TcpStream},
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
+    thread,
+};
+
+use kperf_control_plane::Client;
+use kperf_sim::{Sim, SimConfig};
+use kperf_tests::{Kperf, kperf};
+use serde_json::{Value, json};
+
+fn write_test(kperf: &Kperf, method: &str, params: &Value) {
+    let steps = ["start", "gather"].map(|action| {
+        let mut params = params.clone();
+        params["action"] = action.into();
+        json!({"measurements": [{"method": method, "identifier": "m", "params": params}]})
+    });
+    kperf.write(
+        "config.yaml",
+        &format!("{:#}", json!({"name": "t", "steps": steps})),
+    );
+}
+
+fn document(kperf: &Kperf, name: &str) -> Value {
+    let report = kperf.json("r.json");
+    let mut documents = report["documents"].as_array().unwrap().iter();
+    let document = documents.find(|one| one["name"] == name).unwrap();
+    serde_json::from_str(document["text"].as_str().unwrap()).unwrap()
+}
+
+/// The simulator has no kubelets and no scheduler to ask, and real API servers do not pass requests on to this machine.
+fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
+    if request.starts_with("GET /api/v1/nodes/a/proxy/stats/summary ") {
+        let containers = json!([{"name": "etcd", "cpu": {"usageNanoCores": 250_000_000}, "memory": {"workingSetBytes": 7}}]);
+        let pod = |namespace| json!({"podRef": {"namespace": namespace, "name": namespace}, "containers": containers});
+        return Some(json!({"pods": [pod("kube-system"), pod("default")]}).to_string());
+    }
+    let scheduler =
+        "GET /api/v1/namespaces/kube-system/pods/https:kube-scheduler-a:10259/proxy/metrics ";
+    request.starts_with(scheduler).then(|| {
+        // All pods of the test take between one and two seconds; earlier ones were faster.
+        let all = 500 + 100 * scrapes.fetch_add(1, Relaxed);
+        let name = "scheduler_pod_scheduling_sli_duration_seconds_bucket";
+        let buckets = [("1", 500), ("2", all), ("+Inf", all)];
+        let line = |(le, count)| format!("{name}{{attempts=\"1\",le=\"{le}\"}} {count}\n");
+        buckets.map(line).concat()
+    })
+}
+
+/// Passes requests on to a server, but for those of [`page`]. Returns its URL.
+fn in_front_of(server: SocketAddr) -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let scrapes = Arc::new(AtomicU64::new(0));
+    let serve = move |mut client: TcpStream, scrapes: &AtomicU64| -> io::Result<()> {
+        let mut server = TcpStream::connect(server)?;
+        let (mut from, mut to) = (server.try_clone()?, client.try_clone()?);
+        thread::spawn(move || io::copy(&mut from, &mut to));
+        let mut buffer = [0; 8192];
+        while let length @ 1.. = client.read(&mut buffer)? {
+            match page(&String::from_utf8_lossy(&buffer[..length]), scrapes) {
+                Some(page) => write!(
+                    client,
+                    "HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{page}",
+                    page.len()
+                )?,
+                None => server.write_all(&buffer[..length])?,
+            }
+        }
+        Ok(())
+    };
+    thread::spawn(move || {
+        for client in listener.incoming().flatten() {
+            let scrapes = Arc::clone(&scrapes);
+            thread::spawn(move || serve(client, &scrapes));
+        }
+    });
+    url
+}
+
+#[test]
+fn test_metrics_asks_kubelets_and_schedulers() {
+    let kperf = kperf!();
+    let config = SimConfig {
+        tls: false,
+        open: true,
+        ..SimConfig::default()
+    };
+    let sim = Sim::start(config).unwrap();
+    let url = in_front_of(sim.address());
+    kperf.write(
+        "node.yml",
+        "apiVersion: v1\nkind: Node\nmetadata: {name: a, labels: {node-role.kubernetes.io/control-plane: ''}}\n\
+         status: {addresses: [{type: ExternalIP, address: 127.0.0.1}]}\n",
+    );
+    kperf.write(
+        "install.yml",
+        "jobs: [{name: j, objects: [{objectTemplate: node.yml}]}]\n",
+    );
+    write_test(
+        &kperf,
+        "TestMetrics",
+        &json!({"resourceConstraints": "l.yaml"}),
+    );
+    kperf.write("l.yaml", "etcd: {cpuConstraint: 0.2}\n");
+    let run = [
+        "run",
+        "config.yaml",
+        "--server",
+        &url,
+        "--output",
+        "json=r.json",
+    ];
+    let login = "TestMetrics goes without CPUProfile";
+    let planned = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
+    assert!(!planned.stdout.contains(login), "{}", planned.stdout);
+
+    let _ = kperf
+        .run(&["run", "install.yml", "--keep", "--server", &url])
+        .expect(0);
+    let ran = kperf.run(&run).expect(3);
+    assert!(ran.stderr.contains(login), "{}", ran.stderr);
+    let missed = "kube-system/etcd uses 0.25 cores, 0.2 at most were to be";
+    assert!(ran.stdout.contains(missed), "{}", ran.stdout);
+    let used = json!([{"Name": "kube-system/etcd", "CPU": 0.25, "Mem": 7}]);
+    assert_eq!(document(&kperf, "ResourceUsageSummary")["99"], used);
+    let times = document(&kperf, "SchedulingMetrics")["e2eSchedulingLatency"].take();
+    assert_eq!(times["Perc50"], 1_500_000_000, "{times}");
+}
+
+/// The test does what the workers' program does: it writes numbers into the requests.
+#[test]
+fn pairs_of_workers_on_different_nodes_are_asked_for_traffic() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&["--objects", "nodes=4,pods=0"]);
+    let client = Client::from_kubeconfig(Path::new(sim.kubeconfig())).unwrap();
+    let params =
+        json!({"duration": "10s", "protocol": "TCP", "numberOfClients": 2, "numberOfServers": 2});
+    write_test(&kperf, "NetworkPerformanceMetrics", &params);
+    let run = ["run", "config.yaml", "--output", "json=r.json"];
+    let mut running = kperf.start(&[&run[..], &["--kubeconfig", sim.kubeconfig()]].concat());
+    for (at, throughput) in [900, 300].into_iter().enumerate() {
+        let path = format!(
+            "/apis/clusterloader.io/v1alpha1/namespaces/netperf/networktestrequests/network-test-{at}"
+        );
+        let request = running.until("a request", || {
+            let answer = client.get(&path).unwrap().success();
+            answer
+                .map(|answer| answer.json())
+                .map_err(|why| why.to_string())
+        });
+        let [from, to] = ["clientPodName", "serverPodName"].map(|role| {
+            let name = request["spec"][role].as_str().unwrap();
+            assert_eq!(request["metadata"]["labels"][name], role);
+            let pod = client.get(&format!("/api/v1/namespaces/netperf/pods/{name}"));
+            pod.unwrap().json()
+        });
+        assert_ne!(from["spec"]["nodeName"], to["spec"]["nodeName"]);
+        assert_eq!(request["spec"]["serverPodIP"], to["status"]["podIP"]);
+        let numbers = json!({"status": {"metrics": [1, throughput]}});
+        client.merge(&path, &numbers).unwrap().success().unwrap();
+    }
+    let _ = running.end().expect(0);
+    let summary = document(&kperf, "NetworkPerformanceMetrics_N:M_TCP_P2P");
+    let expected = json!({"Perc05": 300, "Perc50": 300, "Perc95": 900});
+    assert_eq!(summary["dataItems"][0]["data"], expected);
+}
+
+#[test]
+fn windows_nodes_and_endpoint_groups_are_asked_of_a_prometheus() {
+    let kperf = kperf!();
+    let url = crate::server_side::prometheus::prometheus();
+    for (method, summary, path) in [
+        (
+            "WindowsResourceUsagePrometheus",
+            "WindowsProcesses",
+            "/dataItems/0/data/Process Handles",
+        ),
+        ("NegLatency", "NegLatency", "/neg_attach_endpoint/"),
+    ] {
+        write_test(&kperf, method, &json!({}));
+        let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
+        let _ = kperf
+            .run(&[&run[..], &["--prometheus", &url]].concat())
+            .expect(0);
+        assert_eq!(document(&kperf, summary).pointer(path), Some(&json!(1)));
+    }
+}
+
+#[test]
+fn stale_namespaces_are_named_if_there_are_some() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&[]);
+    kperf.write(
+        "config.yaml",
+        "name: t\nnamespace: {deleteStaleNamespaces: true}\n\
+         steps: [measurements: [{method: Sleep, identifier: s, params: {duration: 0s}}]]\n",
+    );
+    let run = [
+        "run",
+        "config.yaml",
+        "--keep",
+        "--kubeconfig",
+        sim.kubeconfig(),
+    ];
+    let said = "deleteStaleNamespaces is not done";
+    assert!(!kperf.run(&run).expect(0).stderr.contains(said));
+    assert!(kperf.run(&run).expect(0).stderr.contains(said));
+}
