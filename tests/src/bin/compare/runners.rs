@@ -43,10 +43,11 @@ impl Reports {
         kperf.write("profile.yaml", PROFILE);
         let run = "run profile.yaml --sim --server-metrics=off --output=json=one.json --output-set=json.compact=true \
                    --output-set=json.derivedHistograms=false --output-set=json.intervals=false";
-        let ran = kperf.run(&Vec::from_iter(run.split(' '))).expect(0);
+        let _ = kperf.run(&Vec::from_iter(run.split(' '))).expect(0);
+        let report = kperf.json("one.json");
         Self {
-            text: kperf.json("one.json").to_string(),
-            run_id: ran.run_id(),
+            text: report.to_string(),
+            run_id: report["run_id"].as_str().unwrap_or_default().to_owned(),
         }
     }
 
