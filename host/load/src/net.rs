@@ -24,7 +24,7 @@ mod metadata;
 pub(crate) mod pool;
 pub(crate) mod prepared;
 mod proxy;
-mod socket;
+pub(crate) mod socket;
 pub(crate) mod stream;
 mod tls;
 mod watch;

@@ -148,6 +148,11 @@ impl Connection {
         self.socket.borrow().is_some()
     }
 
+    /// True once any connection of the shard was told to go away, or was dialled again.
+    pub(crate) fn has_seen_losses(&self) -> bool {
+        self.counts.goaways.get() + self.counts.redials.get() > 0
+    }
+
     /// True if a stream can be opened now and no client is queued.
     pub(crate) fn is_free(&self) -> bool {
         self.waiting.borrow().is_empty() && self.room() > 0

@@ -14,6 +14,15 @@ use tokio::{io::Interest, net::TcpStream};
 /// True if the kernel can report when it received data.
 pub const KERNEL_STAMPS: bool = cfg!(target_os = "linux");
 
+thread_local! {
+    static HAS_KERNEL_TIMES: Cell<bool> = const { Cell::new(false) };
+}
+
+/// True if the last data that this thread has read came with the kernel's time. Some sandboxes give none.
+pub(crate) fn has_kernel_times() -> bool {
+    HAS_KERNEL_TIMES.get()
+}
+
 /// When the latest bytes of a connection were received.
 #[derive(Debug)]
 pub(crate) struct Stamp {
@@ -100,6 +109,10 @@ fn receive(
             kernel::receive(stream.as_raw_fd(), buffer, control)
         })?
     };
+    if count == 0 {
+        return Ok(0);
+    }
+    HAS_KERNEL_TIMES.set(kernel_time.is_some());
     let now = Instant::now();
     // The kernel's timestamp is in wall-clock time. Its distance from now gives the time on the monotonic clock. If the wall
     // clock was set back in between, the data counts as received now.

@@ -45,6 +45,7 @@ use crate::{
         clock::{PhaseClock, as_ns},
         dispatch::{Arrival, Dispatch},
     },
+    plan::Protocol,
     request::{ExchangeKind, SourceError},
     stop::Stop,
 };
@@ -171,9 +172,10 @@ pub(super) struct Phase {
     connections_in_use: u32,
     /// Number of requests being handled, for each [`Patience`].
     by_patience: [u32; 3],
-    /// True if answers may be read later than they arrive, as the kernel notes their time.
-    has_exact_stamps: bool,
-    /// How often a request was handed to a connection.
+    /// True if the settings allow reading answers long after they arrive. Never with HTTP/1.1: a request fails on a socket that
+    /// the server has closed in the meantime.
+    may_read_late: bool,
+    /// Number of requests that were handed to connections, with each attempt and page.
     pub(super) sends: u64,
     pub(super) alarms: Alarms,
     pub(super) signals: Rc<Signals>,
@@ -264,7 +266,7 @@ impl Phase {
             in_flight: 0,
             connections_in_use: 0,
             by_patience: [0; 3],
-            has_exact_stamps: !config.usable_pile_up().is_zero(),
+            may_read_late: !config.usable_pile_up().is_zero() && config.protocol == Protocol::Http2,
             sends: 0,
             // One alarm for each client, and one for the end of the wait for the last answers.
             alarms: Alarms::new(clients.len() + 1),
@@ -354,7 +356,8 @@ impl Phase {
         let Some(pause) = pause else {
             return self.finish(me, answer);
         };
-        self.enter(me, State::Paused { since: now, answer });
+        let since = answer.ended;
+        self.enter(me, State::Paused { since, answer });
         self.set_alarm(me, now.checked_add(pause));
     }
 

@@ -37,7 +37,7 @@ fn the_sleep_is_not_in_the_times() {
 }
 
 #[test]
-fn goaways_are_heard_between_sleeps() {
+fn a_goaway_during_a_sleep_costs_no_request() {
     let options = Options {
         goaway_every: Some(20),
         ..Options::default()

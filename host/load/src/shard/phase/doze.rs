@@ -6,12 +6,15 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Phase, Request};
-use crate::{net::exchange::Completion, request::ExchangeKind};
+use super::{Client, Phase, Request};
+use crate::{
+    net::{exchange::Completion, socket::has_kernel_times},
+    request::ExchangeKind,
+};
 
 /// The longest sleep. Signals, timers and the server's frames wait for its end.
 const LONGEST: Duration = Duration::from_millis(5);
-/// A body of this size passes the smallest windows of TCP and HTTP/2 at once.
+/// A body of this size fits into the first window of HTTP/2, and into any socket's receive buffer.
 const SMALL_BYTES: u64 = 16 << 10;
 
 /// How long the answer to a request can be left unread.
@@ -51,7 +54,8 @@ impl Request {
 impl Phase {
     /// True if each busy client waits for an answer of its own connection, with at least this patience.
     pub(super) fn all_can_wait(&self, least: Patience) -> bool {
-        self.has_exact_stamps
+        self.may_read_late
+            && has_kernel_times()
             && self.in_flight == self.busy
             && self.connections_in_use == self.busy
             && self.by_patience[..least as usize]
@@ -66,8 +70,11 @@ impl Phase {
             .idle
             .front()
             .and_then(|me| self.clients.get(*me as usize));
+        // After a GOAWAY that is heard late, a request would have to wait for the new connection.
+        let is_steady =
+            |client: &Client| client.connection.is_free() && !client.connection.has_seen_losses();
         self.all_can_wait(Patience::Long)
-            && next_client.is_some_and(|client| client.connection.is_free())
+            && next_client.is_some_and(is_steady)
             && self.alarms.next().is_none_or(|alarm| alarm > next)
             && next <= Instant::now() + LONGEST
     }
