@@ -76,7 +76,6 @@ fn validate_refuses_what_run_refuses() {
         ("", &*mixed, 2, "a spec of its own"),
         ("", panics, 5, "the moon is not full"),
         ("'response p99 <='", list, 2, "response p99 <="),
-        ("'respnse p99 <= 1s'", list, 2, "can never be kept"),
     ] {
         let profile = format!(
             "version: 1\nthresholds: [{thresholds}]\nspecs:\n- {{total: 2000, requests: [{requests}]}}\n"
@@ -88,7 +87,20 @@ fn validate_refuses_what_run_refuses() {
             assert!(said.contains(words), "{command}: {said}");
         }
     }
-    run(&kperf, "validate load.yaml --lenient").expect(0);
+
+    // Only a run knows if it has queries that bring the number.
+    let profile = format!(
+        "version: 1\nthresholds: ['respnse p99 <= 1s']\nspecs:\n- {{requests: [{list}]}}\n"
+    );
+    kperf.write("load.yaml", &profile);
+    for (command, code) in [
+        ("run --sim", 2),
+        ("run --sim --dry-run", 2),
+        ("validate", 0),
+    ] {
+        let ran = run(&kperf, &format!("{command} load.yaml")).expect(code);
+        ran.says(&["can never be kept"]);
+    }
 
     let profile = format!("version: 1\nspecs:\n- {{requests: [{own_times}]}}\n");
     kperf.write("load.yaml", &profile);

@@ -109,14 +109,12 @@ fn load_profile(
 ) -> Result<String, Failed> {
     let profile = read_profile(file, args.lenient, live)?;
     let resolved = check(&profile, plugins, live)?;
-    match job::check_measured(&job::thresholds(&profile)?) {
-        Err(error) if args.lenient => live.warn(&[error]),
-        Err(error) => {
-            let place = profile.place("thresholds");
-            let error = anyhow!("{place}: {error}; if --queries will bring it, add --lenient");
-            return Err(error).or_exit(Exit::Usage);
-        }
-        Ok(()) => {}
+    // No error, because the command of the run may have queries.
+    if let Err(error) = job::check_measured(&job::thresholds(&profile)?) {
+        let place = profile.place("thresholds");
+        live.warn(&[format!(
+            "{place}: {error}; `run` refuses it unless --queries brings that number"
+        )]);
     }
     if args.show {
         terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
@@ -150,7 +148,7 @@ pub struct ValidateArgs {
     /// Set a variable or a value of a workload, as `run` does. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// Ignore unknown keys of profiles, and limits on numbers that only `run --queries` would bring, with a warning.
+    /// Ignore unknown keys of profiles, with a warning.
     #[arg(long)]
     pub lenient: bool,
     /// Print a profile in its normal form, defaults filled in.

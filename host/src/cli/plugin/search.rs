@@ -41,7 +41,7 @@ pub(super) fn run(args: &SearchArgs) -> Result<Exit, Failed> {
         for line in inspect::asks_for(&one.world, one.grants.as_deref()) {
             writeln!(page, "asks for   {line}");
         }
-        writeln!(page, "");
+        writeln!(page);
     }
     for one in bundled {
         writeln!(page, "bundled    {}: {}", one.name, one.summary);

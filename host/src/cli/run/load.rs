@@ -102,6 +102,11 @@ fn try_out(
     live: &Live,
 ) -> Result<Exit, Failed> {
     let (_, specs) = job::check_profile(profile, plugins)?;
+    let mut limits = job::thresholds(profile)?;
+    limits.extend(thresholds("--threshold", &args.thresholds)?);
+    if args.prometheus.source()?.is_none() {
+        job::check_measured(&limits).or_exit(Exit::Usage)?;
+    }
     access::try_out(&specs)?;
     if args.target.sim.is_none() {
         let grants = [profile.grants.clone(), args.grants.grants.clone()].concat();
