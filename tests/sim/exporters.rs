@@ -398,7 +398,7 @@ fn an_exporter_outside_of_the_workspace_sends_to_opentelemetry() {
 #[test]
 fn texts_in_csv_stay_text() {
     let kperf = kperf!();
-    let requests = json!({"requests": [{"series": " =SUM(A1),\"x\"", "path": "/version"}]});
+    let requests = json!({"requests": [{"series": " =SUM(A1),\"x\";=1", "path": "/version"}]});
     kperf.write("config.json", &requests.to_string());
     let generator = scripted("generator");
     let run = "run --sim --config config.json --output csv=r.csv --output json=r.json --plugin";
@@ -406,7 +406,7 @@ fn texts_in_csv_stay_text() {
     kperf.run(&run).expect(0);
     let table = std::fs::read_to_string(kperf.path("r.csv")).unwrap();
     let (header, row) = (table.lines().next().unwrap(), table.lines().last().unwrap());
-    let numbers = row.strip_prefix(r#""load","' =SUM(A1),""x""","#);
+    let numbers = row.strip_prefix(r#""load","' =SUM(A1),""x"";'=1","#);
     let numbers = numbers.unwrap_or_else(|| panic!("{row}")).split(',');
     let numbers: Vec<f64> = numbers.map(|cell| cell.parse().unwrap()).collect();
     let columns: Vec<&str> = header.split(',').skip(2).collect();
@@ -427,6 +427,7 @@ fn csv_has_a_table_for_each_kind_of_number() {
     for (table, run, row) in [
         ("seconds", load, "\"load\",\"GET /api/v1/nodes/"),
         ("metrics", load, "\"load\",\"achieved_rate\",\"\","),
+        ("metrics", load, "\"load\",\"dropped\",\"\",0,"),
         (
             "times",
             "--plugin pod_startup_latency",

@@ -1,7 +1,10 @@
 //! Exporter `csv`: one table of the report, as RFC 4180 has it. Times are in seconds, and a number that was not measured is an
 //! empty cell.
 
-use kperf_sdk::{exporter::prelude::*, report::Labels};
+use kperf_sdk::{
+    exporter::prelude::*,
+    report::{Labels, Metric},
+};
 
 /// Writes one table as CSV. In a directory the file has the name of the table.
 #[derive(Default, Deserialize, JsonSchema)]
@@ -123,16 +126,42 @@ fn of_distributions(report: &Report) -> Rows<'_> {
 }
 
 fn of_metrics(report: &Report) -> Rows<'_> {
-    let phases = report.phases.iter();
-    let of_phases = phases.flat_map(|phase| phase.metrics.iter().map(|one| (&*phase.name, one)));
-    let of_run = report.metrics.iter().map(|one| ("", one));
-    let rows = of_run.chain(of_phases).map(|(phase, one)| {
-        let (phase, name, labels) = (text(phase), text(&one.name), labels(&one.labels));
-        let value = one.value.is_finite().then(|| one.value.to_string());
-        let value = value.unwrap_or_default();
-        format!("{phase},{name},{labels},{value},{}", text(&one.unit))
-    });
-    with_header("phase,name,labels,value,unit".to_owned(), rows)
+    let row = |phase: &str, name: &str, labels: &Labels, value: f64, unit: &str| {
+        let value = value.is_finite().then(|| value.to_string());
+        let [phase, name, unit] = [phase, name, unit].map(text);
+        let (labels, value) = (self::labels(labels), value.unwrap_or_default());
+        format!("{phase},{name},{labels},{value},{unit}")
+    };
+    let mut rows = Vec::new();
+    let phases = report
+        .phases
+        .iter()
+        .map(|phase| (&*phase.name, &phase.metrics));
+    for (phase, metrics) in phases.chain([("", &report.metrics)]) {
+        let of_metric = |one: &Metric| row(phase, &one.name, &one.labels, one.value, &one.unit);
+        rows.extend(metrics.iter().map(of_metric));
+    }
+    for phase in &report.phases {
+        for (name, count) in &phase.counters {
+            rows.push(row(
+                &phase.name,
+                name,
+                &Labels::new(),
+                *count as f64,
+                "count",
+            ));
+        }
+        for series in &phase.series {
+            for (class, count) in &series.errors {
+                let labels = [("series", &series.name), ("class", class)];
+                let labels = labels
+                    .map(|(key, value)| (key.to_owned(), value.clone()))
+                    .into();
+                rows.push(row(&phase.name, "errors", &labels, *count as f64, "count"));
+            }
+        }
+    }
+    with_header("phase,name,labels,value,unit".to_owned(), rows.into_iter())
 }
 
 fn quantile_names(prefix: &str) -> String {
@@ -152,11 +181,18 @@ fn labels(labels: &Labels) -> String {
 }
 
 /// A cell with the text of a plugin or a server. Spreadsheets compute a cell that begins like a formula, even within quotes, unless
-/// an apostrophe comes first.
+/// an apostrophe comes first. Those that expect semicolons begin a cell after each of them.
 fn text(text: &str) -> String {
     let text = kperf_text::line(text).replace('"', "\"\"");
-    let is_formula = text.trim_start().starts_with(['=', '+', '-', '@']);
-    format!("\"{}{text}\"", if is_formula { "'" } else { "" })
+    let guard = |part: &str| {
+        let start = part.trim_start_matches(|c: char| c.is_whitespace() || c == '"');
+        let is_formula = start.starts_with(['=', '+', '-', '@']);
+        format!("{}{part}", if is_formula { "'" } else { "" })
+    };
+    format!(
+        "\"{}\"",
+        Vec::from_iter(text.split(';').map(guard)).join(";")
+    )
 }
 
 kperf_sdk::export_exporter!(Csv, name = "csv");
