@@ -97,6 +97,8 @@ impl Plugin {
             epochs_computing: Arc::default(),
         });
         let mut store = guest.into_store(&self.engine, limits.exporter_call_bytes);
+        // The interface allows 20 000 open calls, and each is a handle.
+        store.set_max_component_handles(21_000);
         let most = epochs(limits.benchmark_compute);
         store.set_epoch_deadline(1);
         store.epoch_deadline_callback(move |mut store| {

@@ -24,7 +24,7 @@ const MOST_VALUES: usize = 20_000_000;
 /// In all object tables together.
 const MOST_ROWS: usize = 1_000_000;
 const DOCUMENT_BYTES: usize = 4 << 20;
-/// As many as an exporter may write files, less some for its others.
+/// Below the 1000 files that an exporter may write.
 const MOST_DOCUMENTS: usize = 900;
 const ALL_DOCUMENTS_BYTES: usize = 256 << 20;
 /// Of all loads together.

@@ -26,6 +26,8 @@ const MAX_CALLS: usize = 20_000;
 const MAX_IN_FLIGHT: usize = 64;
 /// For replies that the benchmark has not taken. Further calls wait until there is room.
 const MAX_WAITING_KIB: usize = 256 << 10;
+/// Each open call keeps its path or command in the memory of the host.
+const MAX_REQUEST_BYTES: usize = 8 << 10;
 const LEAST_PAUSE_MS: u64 = 100;
 
 /// What all calls of a run share.
@@ -60,6 +62,11 @@ pub(super) fn start(
     request: RawRequest,
     times: CallTimes,
 ) -> Result<Box<dyn CallHandle>, Failure> {
+    if bytes(&request) > MAX_REQUEST_BYTES {
+        let message =
+            format!("the path or command of a call has {MAX_REQUEST_BYTES} bytes at most");
+        return Err(failure("invalid", message));
+    }
     host.session.decide_raw(&request).map_err(of_api)?;
     if (1..LEAST_PAUSE_MS).contains(&times.every_ms) {
         let message = format!("a call is made every {LEAST_PAUSE_MS} ms at most");
@@ -97,6 +104,17 @@ pub(super) fn start(
         calling,
         _room: room,
     }))
+}
+
+fn bytes(request: &RawRequest) -> usize {
+    match request {
+        RawRequest::Get(path) => path.len(),
+        RawRequest::Exec(command) => {
+            let names = [&command.namespace, &command.pod, &command.container];
+            let texts = names.into_iter().chain(&command.words);
+            texts.map(|text| size_of::<String>() + text.len()).sum()
+        }
+    }
 }
 
 #[async_trait]

@@ -266,11 +266,16 @@ impl Measured {
 
     /// Ends the watches, and reports. If the job was cut short, no limits are judged.
     pub(crate) fn report(
-        self,
+        mut self,
         execution: &mut Execution<'_>,
         creation: Option<&Creation<'_>>,
         is_whole: bool,
     ) -> Result<(), Failure> {
+        // Profiles that wait in the host can keep the calls of Services from their replies.
+        let intervals = self.pprof.as_mut().map_or(Ok(()), Pprof::end_intervals);
+        if is_whole {
+            intervals?;
+        }
         if self.has_to_wait && is_whole {
             self.catch_up(creation)?;
         }
@@ -301,7 +306,7 @@ impl Measured {
         }
         self.pprof
             .filter(|_| is_whole)
-            .map_or(Ok(()), Pprof::finish)
+            .map_or(Ok(()), |pprof| pprof.collect("end"))
     }
 
     /// Reports the times of each condition. Returns sentences about limits that were not kept.

@@ -39,8 +39,9 @@ pub struct Source {
 pub type ReadFile<'r> = &'r (dyn Fn(&str) -> Result<String, Failure> + Sync);
 
 /// Mappings whose values are always texts, even if they look like numbers.
-const TEXTS: [&str; 4] = [
+const TEXTS: [&str; 5] = [
     "labelSelector",
+    "nodeAffinity",
     "namespaceLabels",
     "namespaceAnnotations",
     "preLoadNodeLabels",

@@ -1,6 +1,9 @@
 //! Commands in pods and pages of servers: the pods for them, their replies, and documents of these.
 
-use std::io::{self, Write};
+use std::{
+    cell::Cell,
+    io::{self, Write},
+};
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -15,6 +18,12 @@ pub const NOW: cluster::CallTimes = cluster::CallTimes {
 const LOOK_MS: u64 = 200;
 /// The host keeps no longer document.
 const MOST_BYTES: usize = 4 << 20;
+
+thread_local! {
+    /// Packed documents, and bytes of them, for which the report still has room. An exporter must hold all of them twice in its
+    /// memory, and the other documents of the run need places, too.
+    static ROOM: Cell<(usize, usize)> = const { Cell::new((700, 64 << 20)) };
+}
 
 /// Waits for the next reply; the host limits the time of each call.
 pub fn reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
@@ -49,14 +58,16 @@ pub fn running_pods(namespace: &str, count: usize, timeout_ns: u64) -> Result<Ve
 
 /// Reports a document that is long, or no text.
 pub fn report_packed(name: &str, own: Label, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
+    let (documents, bytes) = ROOM.get();
     match packed::pack(write) {
-        Ok(text) if text.len() <= MOST_BYTES => {
+        Ok(text) if text.len() <= MOST_BYTES.min(bytes) && documents > 0 => {
+            ROOM.set((documents - 1, bytes - text.len()));
             let labels = [own, label(packed::LABEL, packed::ENCODING)];
             run::report_document(name, &labels, &text);
         }
         _ => {
             let message = format!(
-                "{name} of {} is left out: packed, it has over 4 MiB",
+                "{name} of {} is left out: a report holds 700 packed documents, of 4 MiB each and 64 MiB together",
                 own.value
             );
             run::report_finding("warning", "not-measured", &message);

@@ -213,6 +213,12 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
     Ok(())
 }
 
+/// ClusterLoader2 passes a measurement of which Prometheus has no data, so this is only a warning.
+fn warn_without_data(summary: &str) {
+    let message = format!("{summary} is not measured: Prometheus has no data of it");
+    run::report_finding("warning", "not-measured", &message);
+}
+
 /// If Prometheus fails, the step fails, and the run goes on.
 pub(super) fn ask(expression: &str) -> Result<Vec<Sample>, Trouble> {
     prometheus::query(expression).map_err(|failure| match &*failure.code {

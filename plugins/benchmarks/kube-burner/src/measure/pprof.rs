@@ -50,7 +50,8 @@ impl Pprof {
         Ok(pprof)
     }
 
-    pub(super) fn finish(mut self) -> Result<(), Failure> {
+    /// Ends the calls at intervals, and reports their profiles.
+    pub(super) fn end_intervals(&mut self) -> Result<(), Failure> {
         for Profile(name, call) in std::mem::take(&mut self.repeated) {
             while let Some(reply) = call.next(0).transpose() {
                 or_warn(reply.map(|reply| {
@@ -60,10 +61,10 @@ impl Pprof {
                 }))?;
             }
         }
-        self.collect("end")
+        Ok(())
     }
 
-    fn collect(&self, moment: &str) -> Result<(), Failure> {
+    pub(super) fn collect(&self, moment: &str) -> Result<(), Failure> {
         run::progress(&format!("profiles at the {moment} of {}", self.job), 0, 0);
         for Profile(name, call) in self.call(workload::NOW)? {
             let name = format!("{name}-{}-{moment}", self.job);

@@ -82,10 +82,21 @@ impl Services {
     pub(super) fn finish(&self) -> Result<(Vec<u64>, u64), Failure> {
         let mut calls = self.0.borrow_mut();
         calls.look();
-        let all = calls.calls.len() as u64 + calls.late;
-        let (mut times_ns, mut why) = (Vec::new(), "some were called too late".to_owned());
+        let needs_endpoint = |service: &Tracked| capture(service, 0) != "ExternalName";
+        let services = objects(&calls.services).filter(needs_endpoint);
+        let waiting = services
+            .filter(|service| !calls.known.contains(&service.uid))
+            .count() as u64;
+        let all = calls.calls.len() as u64 + calls.late + waiting;
+        let mut why = match waiting {
+            0 => "some were called too late".to_owned(),
+            _ => format!("{waiting} got no endpoint or no address"),
+        };
+        let mut times_ns = Vec::new();
         for (begin_ns, call) in calls.calls.drain(..) {
             match call.and_then(|call| workload::reply(&call)) {
+                // The host makes only some calls at a time, and this one has waited for its turn.
+                Ok(reply) if reply.begin_ns > begin_ns + LATE_NS => {}
                 Ok(reply) => times_ns.push(reply.end_ns.saturating_sub(begin_ns)),
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
                 Err(failure) => why = failure.message,

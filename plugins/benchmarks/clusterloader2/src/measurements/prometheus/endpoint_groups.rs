@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use kperf_sdk::Failure;
 
-use super::{ask, value_of};
+use super::{ask, value_of, warn_without_data};
 use crate::cl2::decode::Fields;
 use crate::execute::{Execution, Trouble};
 
@@ -43,6 +43,9 @@ impl Limits {
             let samples = ask(&format!(
                 "sum(sum_over_time(neg_controller_neg_{histogram}[{window}])) by (le)"
             ))?;
+            if samples.is_empty() {
+                warn_without_data(&format!("{name} of NegLatency"));
+            }
             let buckets = samples
                 .iter()
                 .map(|one| (value_of(one, "le"), one.value.round() as u64));

@@ -1,6 +1,6 @@
 //! `WindowsResourceUsagePrometheus`: what windows_exporter says of nodes at the end of a test.
 
-use super::{ask, value_of};
+use super::{ask, value_of, warn_without_data};
 use crate::execute::{Execution, Trouble};
 use crate::summaries::{DataItem, PerfData};
 
@@ -38,6 +38,9 @@ pub(super) fn report(execution: &Execution<'_>) -> Result<(), Trouble> {
             version: "v1".to_owned(),
             data_items: items.collect(),
         };
+        if data.data_items.is_empty() {
+            warn_without_data(summary);
+        }
         execution.document(summary, &data);
     }
     Ok(())
