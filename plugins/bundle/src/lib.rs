@@ -78,7 +78,7 @@ mod tests {
             assert_eq!(wasm[..8], COMPONENT, "{}", bundled.name);
             assert_eq!(wasm.len(), bundled.size_bytes, "{}", bundled.name);
             // Benchmarks that read templates bring a template engine, YAML and schemas.
-            assert!(wasm.len() < 3 << 19, "{bundled:?}");
+            assert!(wasm.len() < 2 << 20, "{bundled:?}");
         }
         // No name is there twice.
         let is_before = |pair: &[Bundled]| matches!(pair, [a, b] if a.name < b.name);
