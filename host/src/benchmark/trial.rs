@@ -14,7 +14,7 @@ use std::{
 
 use kperf_report::{Finding, Phase, Report};
 use kperf_results::measured::{self, Results, RunFacts};
-use kperf_runtime::{DataFiles, Plugin, World};
+use kperf_runtime::{ConfigError, DataFiles, Plugin, World};
 use serde_json::Value;
 
 use crate::process::waiter::Waiter;
@@ -158,6 +158,11 @@ pub fn of_plugin(
             checks.add("configuration", || Outcome::Failed(error.to_string()));
             return;
         }
+        Err(error) if is_about(&error, &plugin.default_config()) => {
+            let why = format!("{error}; correct the `default` at the top of the schema");
+            checks.add("configuration", || Outcome::Failed(why));
+            return;
+        }
         Err(error) => {
             let why = format!("{error}; give one with --set KEY=VALUE or --config FILE");
             checks.skip("configuration", &why);
@@ -170,6 +175,12 @@ pub fn of_plugin(
         World::Tool => tool::check(checks, plugin, &config),
         _ => generator::check(checks, plugin, &config, &files),
     }
+}
+
+/// True if a value that `config` has is wrong. A key that it lacks is left to the user.
+fn is_about(error: &ConfigError, config: &Value) -> bool {
+    let mut pointers = error.problems.iter().map(|problem| &problem.pointer);
+    pointers.any(|pointer| !pointer.is_empty() && config.pointer(pointer).is_some())
 }
 
 fn schema(plugin: &Plugin) -> Result<String, String> {
