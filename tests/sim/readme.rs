@@ -71,7 +71,9 @@ fn every_command_is_one() {
 #[test]
 fn every_link_leads_somewhere() {
     for (path, text) in pages() {
-        for link in text.split("](").skip(1) {
+        // Every second part is a block of code.
+        let prose: String = text.split("```").step_by(2).collect();
+        for link in prose.split("](").skip(1) {
             let target = link.split([')', '#']).next().unwrap();
             let is_elsewhere = target.contains("://") || target.is_empty();
             let file = path.parent().unwrap().join(target);
