@@ -18,6 +18,7 @@ mod auth;
 mod body;
 mod cbor;
 mod config;
+mod container_log;
 mod defaults;
 mod discovery;
 mod faults;
@@ -63,8 +64,8 @@ pub use faults::{Capacity, FaultControl, Faults, FaultsError, Stall};
 pub use version::{Version, VersionError};
 
 use crate::{
-    audit_log::AuditLog, auth::Credentials, faults::FaultState, gzip::Gzip, handle::Shared,
-    lifecycle::Played, metrics::Metrics, seed::ContainerLog, store::Store,
+    audit_log::AuditLog, auth::Credentials, container_log::ContainerLog, faults::FaultState,
+    gzip::Gzip, handle::Shared, lifecycle::Played, metrics::Metrics, store::Store,
 };
 
 #[derive(Debug, thiserror::Error)]

@@ -1,10 +1,8 @@
 //! Creates the objects that exist from the start. Their names and structure are documented, because load profiles refer
 //! to them.
 //!
-//! Such a pod is as large as a small real one (about 3 KB of JSON). It has labels, environment, probes, a projected
+//! A seeded pod is as large as a small real one (about 3 KB of JSON). It has labels, environment, probes, a projected
 //! token volume, tolerations, conditions and container status, but no managedFields.
-
-use std::sync::Arc;
 
 use serde_json::{Value, json};
 
@@ -250,31 +248,4 @@ fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> 
 /// IP address number n in the pod network.
 pub(crate) fn pod_ip(n: u32) -> String {
     format!("10.{}.{}.{}", 64 + n / 65_536 % 64, n / 256 % 256, n % 256)
-}
-
-/// The log of each container: numbered lines, the same for all.
-#[derive(Clone, Debug)]
-pub(crate) struct ContainerLog {
-    pub(crate) text: bytes::Bytes,
-    /// Offsets at which the lines begin.
-    pub(crate) starts: Arc<[usize]>,
-}
-
-impl ContainerLog {
-    pub(crate) fn new(lines: usize) -> Self {
-        let mut text = Vec::new();
-        let mut starts = Vec::with_capacity(lines);
-        for i in 0..lines {
-            starts.push(text.len());
-            let item = i % 97;
-            let line = format!(
-                "level=info line={i} msg=\"request served\" path=/items/{item} status=200\n"
-            );
-            text.extend_from_slice(line.as_bytes());
-        }
-        Self {
-            text: text.into(),
-            starts: starts.into(),
-        }
-    }
 }

@@ -100,7 +100,10 @@ fn cells(history: &History, course: &Course) -> [String; 7] {
     [
         format!("{} {}", row.name, row.measure),
         curve(course),
-        since.map_or_else(|| "-".to_owned(), |run| kperf_text::line(&run.called())),
+        since.map_or_else(
+            || "-".to_owned(),
+            |run| kperf_text::line(&run.name_with_day()),
+        ),
         value(row.before, row.measure),
         value(row.after, row.measure),
         percent(row.change),

@@ -118,7 +118,7 @@ impl Started {
             followed.look_in_passing();
         }
         if let Some(followed) = self.services.get_mut() {
-            followed.look();
+            followed.call_due_services();
         }
         if let Some(started) = self.system_pods.get_mut() {
             started.look_in_passing();

@@ -12,7 +12,11 @@ use crate::{
 };
 
 /// Labels that say between which workers, over which path and with which parameters a metric was measured.
-const ENDS: [&str; 4] = ["client_worker", "server_worker", "traffic_path", "variant"];
+const PAIR_LABELS: [&str; 4] = [CLIENT, SERVER, PATH, VARIANT];
+const CLIENT: &str = "client_worker";
+const SERVER: &str = "server_worker";
+const PATH: &str = "traffic_path";
+const VARIANT: &str = "variant";
 /// Metrics about a pair that do not come from the tool.
 const ABOUT_PAIRS: [&str; 3] = ["network_samples", "network_success", "network_error"];
 const INTERVAL: &str = "_ci95";
@@ -51,7 +55,7 @@ impl<'a> Network<'a> {
         };
         let (main, unit) = main.map_or(("", ""), |one| (&*one.name, &*one.unit));
         let of = |name: &str, labels: &Labels| {
-            metrics().find(|one| one.name == name && way(&one.labels) == way(labels))
+            metrics().find(|one| one.name == name && pair_key(&one.labels) == pair_key(labels))
         };
         let pairs = metrics().filter(|one| one.name == "network_samples");
         let mut pairs: Vec<Pair<'a>> = pairs
@@ -81,7 +85,7 @@ impl<'a> Network<'a> {
 
     fn workers(&self) -> Vec<&'a str> {
         let ends = self.pairs.iter();
-        let ends = ends.flat_map(|pair| [label(pair, ENDS[0]), label(pair, ENDS[1])]);
+        let ends = ends.flat_map(|pair| [label(pair, CLIENT), label(pair, SERVER)]);
         let mut workers: Vec<&str> = ends.collect();
         workers.sort_unstable();
         workers.dedup();
@@ -98,7 +102,7 @@ impl<'a> Network<'a> {
     }
 
     /// The slowest pair and the fastest one that were measured.
-    fn ends(&self) -> Option<(&Pair<'a>, &Pair<'a>)> {
+    fn slowest_and_fastest(&self) -> Option<(&Pair<'a>, &Pair<'a>)> {
         let slowest = self.pairs.iter().find(|pair| pair.mean.is_some())?;
         Some((slowest, self.pairs.last()?))
     }
@@ -106,7 +110,7 @@ impl<'a> Network<'a> {
     pub(crate) fn headline(&self) -> News {
         let failed = self.pairs.iter().filter(|pair| pair.mean.is_none()).count();
         let all = self.pairs.len();
-        let (mark, text) = match self.ends() {
+        let (mark, text) = match self.slowest_and_fastest() {
             None => (Mark::Bad, "No pair could be measured".to_owned()),
             _ if failed > 0 => (
                 Mark::Bad,
@@ -127,7 +131,7 @@ impl<'a> Network<'a> {
     /// Says what to compare the slowest pair with, and how far the numbers can be trusted; empty without numbers.
     pub(crate) fn trust(&self) -> String {
         let mut text = String::new();
-        let Some((slowest, fastest)) = self.ends() else {
+        let Some((slowest, fastest)) = self.slowest_and_fastest() else {
             return text;
         };
         if !std::ptr::eq(slowest, fastest) {
@@ -158,8 +162,8 @@ impl<'a> Network<'a> {
 
     /// Client and server, and whatever else distinguishes the pair from others between these two.
     fn name(&self, pair: &Pair<'_>) -> String {
-        let mut name = format!("{} → {}", label(pair, ENDS[0]), label(pair, ENDS[1]));
-        for (key, word) in [(ENDS[2], " by "), (ENDS[3], ", ")] {
+        let mut name = format!("{} → {}", label(pair, CLIENT), label(pair, SERVER));
+        for (key, word) in [(PATH, " by "), (VARIANT, ", ")] {
             let text = label(pair, key);
             if self.pairs.iter().any(|other| label(other, key) != text) {
                 name.push_str(&format!("{word}{text}"));
@@ -180,7 +184,7 @@ impl<'a> Network<'a> {
     pub(crate) fn tables(&self) -> Markup {
         let mut groups: Vec<(&str, &str)> = Vec::new();
         for pair in &self.pairs {
-            let group = (label(pair, ENDS[2]), label(pair, ENDS[3]));
+            let group = (label(pair, PATH), label(pair, VARIANT));
             if !groups.contains(&group) {
                 groups.push(group);
             }
@@ -197,7 +201,7 @@ impl<'a> Network<'a> {
     /// A matrix of clients and servers. Slower pairs are darker.
     fn matrix(&self, path: &str, variant: &str) -> Markup {
         let of_group =
-            |pair: &&Pair<'_>| label(pair, ENDS[2]) == path && label(pair, ENDS[3]) == variant;
+            |pair: &&Pair<'_>| label(pair, PATH) == path && label(pair, VARIANT) == variant;
         let pairs: Vec<&Pair<'_>> = self.pairs.iter().filter(of_group).collect();
         let fastest = pairs.last().and_then(|pair| pair.mean).unwrap_or(0.0);
         let slower = |pair: &Pair<'_>| {
@@ -208,8 +212,8 @@ impl<'a> Network<'a> {
         };
         let workers = self.workers();
         let has = |worker: &&&str, end| pairs.iter().any(|pair| label(pair, end) == **worker);
-        let clients: Vec<&&str> = workers.iter().filter(|one| has(one, ENDS[0])).collect();
-        let servers: Vec<&&str> = workers.iter().filter(|one| has(one, ENDS[1])).collect();
+        let clients: Vec<&&str> = workers.iter().filter(|one| has(one, CLIENT)).collect();
+        let servers: Vec<&&str> = workers.iter().filter(|one| has(one, SERVER)).collect();
         let way = [path, variant].into_iter().filter(|text| !text.is_empty());
         let way = way.collect::<Vec<_>>().join(", ");
         html! {
@@ -227,7 +231,7 @@ impl<'a> Network<'a> {
                                     th { (client) }
                                     @for server in &servers {
                                         @match pairs.iter().find(|pair| {
-                                            label(pair, ENDS[0]) == *client && label(pair, ENDS[1]) == **server
+                                            label(pair, CLIENT) == *client && label(pair, SERVER) == **server
                                         }) {
                                             Some(pair) => td style=(slower(pair)) { (self.shown(pair)) },
                                             None => td {},
@@ -246,7 +250,7 @@ impl<'a> Network<'a> {
     fn places(&self) -> Markup {
         let place = |pair: &Pair<'_>| {
             let placement = label(pair, "placement").replace('_', " ");
-            let parts = [placement, label(pair, ENDS[2]).to_owned()];
+            let parts = [placement, label(pair, PATH).to_owned()];
             parts
                 .into_iter()
                 .filter(|text| !text.is_empty())
@@ -326,7 +330,7 @@ impl<'a> Network<'a> {
                     let mut metrics = self.report.metrics.iter();
                     let found = metrics.find(|one| {
                         one.name == known.0
-                            && way(&one.labels) == way(pair.labels)
+                            && pair_key(&one.labels) == pair_key(pair.labels)
                             && column(one) == *known
                     });
                     Cell {
@@ -355,13 +359,13 @@ fn label<'a>(pair: &Pair<'a>, key: &str) -> &'a str {
     pair.labels.get(key).map_or("", String::as_str)
 }
 
-fn way(labels: &Labels) -> [Option<&String>; 4] {
-    ENDS.map(|key| labels.get(key))
+fn pair_key(labels: &Labels) -> [Option<&String>; 4] {
+    PAIR_LABELS.map(|key| labels.get(key))
 }
 
 /// True for the mean of what a tool measured.
 fn is_measured(metric: &Metric) -> bool {
-    metric.labels.contains_key(ENDS[0])
+    metric.labels.contains_key(CLIENT)
         && metric.name.starts_with("network_")
         && !metric.name.ends_with(INTERVAL)
         && !ABOUT_PAIRS.contains(&&*metric.name)

@@ -14,7 +14,8 @@ use crate::{
 };
 
 impl History {
-    /// There is an answer only if the newest runs are usable, and at least half of all, and if there are enough to divide.
+    /// There is an answer only if the newest runs are usable, and at least half of all, and if there are enough to split into
+    /// runs before and after a change.
     pub fn outcome(&self) -> Outcome {
         let kept = self.runs.len();
         if !self.is_current || kept < 2 * FEWEST || 2 * kept < self.given {
@@ -53,7 +54,7 @@ impl History {
         let worse = self.courses.iter().filter(|course| course.is_worse());
         let told = |word: &str, courses: &[&Course]| {
             let first = Self::most_telling(courses)?;
-            let since = self.runs.get(first.changes.last()?.run)?.called();
+            let since = self.runs.get(first.changes.last()?.run)?.name_with_day();
             let more = and_more(courses.len() - 1);
             Some(format!(
                 "{word} since {since}: {}{more}",
@@ -70,7 +71,8 @@ impl History {
         better.map_or(nothing.clone(), |better| format!("{nothing}; {better}"))
     }
 
-    /// The newest change, or that of all times together if it is about as new, as it is placed best.
+    /// The course that changed last. The course of all times together is preferred if it changed about as recently, because
+    /// it tells the run of a change most surely.
     fn most_telling<'c>(courses: &[&'c Course]) -> Option<&'c Course> {
         let run = |course: &&Course| course.changes.last().map_or(0, |change| change.run);
         // Of equally new changes, the first.
@@ -124,7 +126,7 @@ impl History {
 
 impl Run {
     /// The run's name, with its day if that is not in the name.
-    pub fn called(&self) -> String {
+    pub fn name_with_day(&self) -> String {
         let day = self.start.get(..10).unwrap_or_default();
         if day.is_empty() || self.name.contains(day) {
             self.name.clone()

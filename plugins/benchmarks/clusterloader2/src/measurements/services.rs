@@ -16,7 +16,13 @@ const DELETING: usize = 2;
 const GONE: usize = 3;
 const AVAILABLE: usize = 4;
 
-/// ClusterLoader2's words for the types. Those from `loadbalancer` on get their address later.
+/// Places of the values that the tracker captures.
+const TYPE: usize = 0;
+const CLUSTER_IPS: usize = 1;
+const FIRST_PORT: usize = 2;
+const INGRESSES: usize = 3;
+
+/// ClusterLoader2's names for the types. Those from `loadbalancer` on get their address later.
 const TYPES: [&str; 4] = ["clusterip", "nodeport", "loadbalancer", "ingress"];
 
 const TRANSITIONS: [(&str, usize, usize); 4] = [
@@ -119,13 +125,16 @@ fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
 }
 
 impl Followed {
-    /// Calls `each` with ClusterLoader2's word for the type of each object.
+    /// Calls `each` with ClusterLoader2's name for the type of each object.
     fn for_each(&self, mut each: impl FnMut(&'static str, &Tracked)) {
         self.services.for_each(|service| {
-            let of = capture(service, 0);
+            let of = capture(service, TYPE);
             let of = of.as_str().unwrap_or_default();
-            if let Some(word) = TYPES.iter().find(|word| word.eq_ignore_ascii_case(of)) {
-                each(word, service);
+            if let Some(service_type) = TYPES
+                .iter()
+                .find(|service_type| service_type.eq_ignore_ascii_case(of))
+            {
+                each(service_type, service);
             }
         });
         if let Some(ingresses) = &self.ingresses {
@@ -134,24 +143,24 @@ impl Followed {
     }
 
     /// Calls the services that have an address and have not answered yet, the longest waiting first.
-    pub(super) fn look(&mut self) {
+    pub(super) fn call_due_services(&mut self) {
         let Some(mut callers) = self.callers.take_if(Callers::is_time) else {
             return;
         };
         callers.take_replies();
         let (mut due, now_ns) = (Vec::new(), run::now_ns());
-        self.for_each(|word, object| {
+        self.for_each(|service_type, object| {
             let is_reached = |at: usize| object.stamps.get(at).is_some_and(|at| at.received_ns > 0);
             if let Some(due_ns) = callers.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
-                && (is_reached(ASSIGNED) || !is_assigned_later(word))
+                && (is_reached(ASSIGNED) || !is_assigned_later(service_type))
                 && !is_reached(GONE)
             {
-                due.push((due_ns, word, object.clone()));
+                due.push((due_ns, service_type, object.clone()));
             }
         });
         due.sort_by_key(|(due_ns, ..)| *due_ns);
-        for (_, word, object) in due {
-            callers.call(&object.uid, |node| addresses(word, &object, node));
+        for (_, service_type, object) in due {
+            callers.call(&object.uid, |node| addresses(service_type, &object, node));
         }
         self.callers = Some(callers);
     }
@@ -159,8 +168,8 @@ impl Followed {
     /// Moments of the objects of a type; 0 if not reached.
     fn moments(&self, of: &str, ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
         let mut all = Vec::new();
-        self.for_each(|word, object| {
-            if word == of && (self.callers.is_some() || is_assigned_later(word)) {
+        self.for_each(|service_type, object| {
+            if service_type == of && (self.callers.is_some() || is_assigned_later(service_type)) {
                 let callers = self.callers.as_ref();
                 let available = callers.and_then(|callers| callers.available_ns.get(&object.uid));
                 let stamps = object.stamps.iter().map(ns);
@@ -171,13 +180,13 @@ impl Followed {
     }
 
     fn left(&mut self, wanted: usize) -> Option<Left> {
-        self.look();
+        self.call_due_services();
         let (wanted, in_words) = match (wanted, &self.callers) {
             (AVAILABLE, Some(callers)) => (AVAILABLE, format!("answer; {}", callers.why)),
             (AVAILABLE, None) => (ASSIGNED, "have an address".to_owned()),
             _ => (wanted, "are gone".to_owned()),
         };
-        let all = TYPES.map(|word| self.moments(word, |stamp| stamp.received_ns));
+        let all = TYPES.map(|service_type| self.moments(service_type, |stamp| stamp.received_ns));
         let all = all.concat();
         // A deleted object needs no address any more.
         let done = all.iter();
@@ -195,11 +204,15 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     let mut followed = execution.started.services.take()?;
     followed.callers.iter_mut().for_each(Callers::take_replies);
     let mut is_any = false;
-    for word in TYPES {
-        let exact = followed.moments(word, times::exact);
-        let all = followed.moments(word, |stamp| stamp.received_ns);
+    for service_type in TYPES {
+        let exact = followed.moments(service_type, times::exact);
+        let all = followed.moments(service_type, |stamp| stamp.received_ns);
         is_any |= !all.is_empty();
-        let count = if is_assigned_later(word) { 4 } else { 1 };
+        let count = if is_assigned_later(service_type) {
+            4
+        } else {
+            1
+        };
         for (name, from, to) in TRANSITIONS.into_iter().take(count) {
             // With calls, ClusterLoader2's file has all its entries, empty ones too.
             if followed.callers.is_none() && (to == AVAILABLE || all.is_empty()) {
@@ -210,7 +223,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
             // Objects that never reached the first moment lack no time: those that are never deleted, for example.
             let begun = all.iter().filter(|stamps| is_reached(stamps, from)).count();
             let missing = begun - times.len();
-            times::report(&format!("{name}_{word}"), &labels, &times, missing);
+            times::report(&format!("{name}_{service_type}"), &labels, &times, missing);
         }
     }
     if !is_any {
@@ -239,14 +252,17 @@ fn capture(object: &Tracked, at: usize) -> Value {
 }
 
 /// Hosts with the first port; `node` is the address for a NodePort.
-fn addresses(word: &str, object: &Tracked, node: &str) -> Vec<String> {
+fn addresses(service_type: &str, object: &Tracked, node: &str) -> Vec<String> {
     let list = |at| capture(object, at).as_array().cloned().unwrap_or_default();
-    let port = |key: &str| capture(object, 2).get(key).and_then(Value::as_u64);
+    let port = |key: &str| capture(object, FIRST_PORT).get(key).and_then(Value::as_u64);
     let host = |one: Value| one.get("ip").or_else(|| one.get("hostname")).cloned();
-    let (hosts, port) = match word {
-        "clusterip" => (list(1), port("port")),
+    let (hosts, port) = match service_type {
+        "clusterip" => (list(CLUSTER_IPS), port("port")),
         "nodeport" => (vec![node.into()], port("nodePort")),
-        _ => (list(3).into_iter().filter_map(host).collect(), port("port")),
+        _ => (
+            list(INGRESSES).into_iter().filter_map(host).collect(),
+            port("port"),
+        ),
     };
     let port = port.unwrap_or(80);
     let with_port = |host: &str| match host.contains(':') {
@@ -257,8 +273,8 @@ fn addresses(word: &str, object: &Tracked, node: &str) -> Vec<String> {
     hosts.map(with_port).collect()
 }
 
-fn is_assigned_later(word: &str) -> bool {
-    matches!(word, "loadbalancer" | "ingress")
+fn is_assigned_later(service_type: &str) -> bool {
+    matches!(service_type, "loadbalancer" | "ingress")
 }
 
 fn is_reached(stamps: &[u64], at: usize) -> bool {

@@ -11,7 +11,7 @@ use crate::summaries::ContainerRestarts;
 /// How often containers may restart.
 #[derive(Clone, Debug)]
 pub struct AllowedRestarts {
-    /// For pods that no pattern matches.
+    /// Allowed for every pod; a pattern can only raise it.
     default: u64,
     /// By pattern of the pod's name, in which `*` stands for any text.
     by_pod: Vec<(String, u64)>,

@@ -1,0 +1,29 @@
+//! The log of each container: numbered lines, the same for all.
+
+use std::sync::Arc;
+
+#[derive(Clone, Debug)]
+pub(crate) struct ContainerLog {
+    pub(crate) text: bytes::Bytes,
+    /// Offsets at which the lines begin.
+    pub(crate) starts: Arc<[usize]>,
+}
+
+impl ContainerLog {
+    pub(crate) fn new(lines: usize) -> Self {
+        let mut text = Vec::new();
+        let mut starts = Vec::with_capacity(lines);
+        for i in 0..lines {
+            starts.push(text.len());
+            let item = i % 97;
+            let line = format!(
+                "level=info line={i} msg=\"request served\" path=/items/{item} status=200\n"
+            );
+            text.extend_from_slice(line.as_bytes());
+        }
+        Self {
+            text: text.into(),
+            starts: starts.into(),
+        }
+    }
+}
