@@ -214,7 +214,9 @@ fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
         let value = metric(&report, name, labels);
         value.unwrap_or_else(|| panic!("{name}: {report:#}"))
     };
-    assert_eq!(of("server_webhook_calls", &of_webhook), 3.0);
+    // The server asks the webhook again if it has tried a write with an outdated object from its cache.
+    let calls = of("server_webhook_calls", &of_webhook);
+    assert!((3.0..=6.0).contains(&calls), "{calls}");
     let seconds = of("server_webhook_time", &of_webhook);
     assert!(seconds >= 3.0, "{seconds}");
     assert!(of("server_time_in_webhooks_p99", &[]) >= 0.5);

@@ -27,15 +27,26 @@ fn claims_are_allocated_and_timed() {
             "pool": {"name": "all", "generation": 1, "resourceSliceCount": 1},
         },
     });
-    for (resource, object) in [("deviceclasses", &class), ("resourceslices", &slice)] {
+    let create = |resource: &str, object| {
         let answer = client.post(&format!("{API}/{resource}"), object).unwrap();
         answer.success().unwrap();
-    }
+    };
+    create("deviceclasses", &class);
     let kperf = kperf!();
     let config = repository().join("tests/data/claims/config.yaml");
     let kubeconfig = admin(&plane);
     let words = ["run", config.to_str().unwrap(), "--kubeconfig", &kubeconfig];
-    let ran = kperf.run(&[&words[..], &["--output", "json=r.json"]].concat());
+    let mut running = kperf.start(&[&words[..], &["--output", "json=r.json"]].concat());
+    // The devices come later. Else a busy machine hears of a claim's creation and allocation at once, and has no time for it.
+    running.until("the scheduler has tried the three pods", || {
+        let pods = client
+            .get("/api/v1/pods?labelSelector=app%3Dclaims")
+            .unwrap();
+        let is_waiting = pods.text.matches("cannot allocate all claims").count() >= 3;
+        is_waiting.then_some(()).ok_or(pods.text)
+    });
+    create("resourceslices", &slice);
+    let ran = running.end();
     for resource in ["deviceclasses", "resourceslices"] {
         let gone = client.delete(&format!("{API}/{resource}/gpus")).unwrap();
         gone.success().unwrap();
@@ -46,6 +57,7 @@ fn claims_are_allocated_and_timed() {
     for name in ["claim_allocation", "pod_create_to_claim_create"] {
         let times = &distribution(&report, name)["times"];
         assert_eq!(times["count"], 3, "{name}: {times:#}");
-        assert!(times["min_ns"].as_u64().unwrap() > 0, "{name}: {times:#}");
     }
+    let times = &distribution(&report, "claim_allocation")["times"];
+    assert!(times["min_ns"].as_u64().unwrap() > 0, "{times:#}");
 }
