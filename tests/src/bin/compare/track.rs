@@ -58,8 +58,9 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
     Ok(())
 }
 
+/// Its nodes have room for 22 000 instances.
 pub(crate) fn simulator(kperf: &Kperf) -> SimServer {
-    kperf.sim(&["--objects", "nodes=100,pods=0,kubevirt=true"])
+    kperf.sim(&["--objects", "nodes=200,pods=0,kubevirt=true"])
 }
 
 /// The command that creates, follows and deletes so many objects.
