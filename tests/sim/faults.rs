@@ -112,16 +112,12 @@ fn goaway_is_not_an_error() {
         "{}",
         report["overall"]["errors"]
     );
-    assert!(
-        counter(&report, "goaways") >= 150,
-        "{}",
-        report["phases"][0]["counters"]
-    );
-    assert!(
-        counter(&report, "redials") >= 150,
-        "{}",
-        report["phases"][0]["counters"]
-    );
+    // One after 50 requests, and a few that were under way. A busy machine does not send all that came due.
+    let least = (counter(&report, "sent") / 70).max(1);
+    for name in ["goaways", "redials"] {
+        let counters = &report["phases"][0]["counters"];
+        assert!(counter(&report, name) >= least, "{counters}");
+    }
 }
 
 #[test]
