@@ -22,7 +22,7 @@ use super::{
 const DEADLINE: Duration = Duration::from_secs(600);
 /// The key only shows that the server knows WebSockets, so any 16 bytes will do.
 const KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
-/// So much of the end of standard error is in the message of a failure.
+/// The message of a failure quotes at most this much of the end of standard error.
 const LAST_WORDS_BYTES: usize = 500;
 
 /// Opcodes of frames (RFC 6455).

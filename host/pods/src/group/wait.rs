@@ -27,7 +27,7 @@ const POLL: Duration = Duration::from_millis(500);
 const POLL_PER_RUNNER: Duration = Duration::from_millis(5);
 /// Pause between two reads of events, while a Job has no pods.
 const EVENTS: Duration = Duration::from_secs(5);
-/// So long after the start no runner can still join, even if its clock is wrong.
+/// Time after the start from which no runner can join any more, even if its clock is wrong.
 const TOO_LATE: Duration = Duration::from_secs(5);
 
 /// Waits until all runners of a group have ended or reported. Runners that missed the start are ignored, as they no

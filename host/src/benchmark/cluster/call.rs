@@ -30,7 +30,7 @@ const MAX_WAITING_KIB: usize = 256 << 10;
 const MAX_REQUEST_BYTES: usize = 8 << 10;
 const LEAST_PAUSE_MS: u64 = 100;
 
-/// What all calls of a run share.
+/// Limits that hold for all calls of a run together.
 pub(in crate::benchmark) struct Calls {
     open: Arc<Semaphore>,
     in_flight: Arc<Semaphore>,

@@ -157,7 +157,7 @@ fn describe(plugin: &Plugin, found: &Found, wanted: &Wanted) -> Value {
     })
 }
 
-/// What a plugin of a world needs from the user, a line for each grant.
+/// The grants that a plugin needs from the user, one on each line.
 pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
     let line = match (world, grants) {
         ("exporter", _) => "nothing; it writes where --output says",

@@ -1,4 +1,4 @@
-//! What `TestMetrics` asks the control plane through the API server: `MetricsForE2E` and `SchedulingMetrics`.
+//! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that ask the control plane through the API server.
 
 mod exposition;
 
