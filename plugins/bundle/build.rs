@@ -263,13 +263,12 @@ fn build(root: &Path, target_dir: &Path, components: &[Component]) -> Result<()>
     Ok(())
 }
 
-/// The outermost target folder, so that all profiles share the plugins. It has a `CACHEDIR.TAG` as soon as cargo
-/// creates it.
-fn target_root(out: &Path) -> PathBuf {
-    let marked = out
-        .ancestors()
-        .find(|folder| folder.join("CACHEDIR.TAG").is_file());
-    marked.unwrap_or(out).to_owned()
+/// The target folder, so that all profiles share the plugins: `out` is below `TARGET/PROFILE/build`.
+/// Do not look for `CACHEDIR.TAG`: cargo writes none into a target folder that already exists.
+fn target_root(out: &Path) -> &Path {
+    let build = out.ancestors().find(|folder| folder.ends_with("build"));
+    let target = build.and_then(|build| build.ancestors().nth(2));
+    target.unwrap_or(out)
 }
 
 /// Uncompressed, the components would make up a quarter of the binary.
