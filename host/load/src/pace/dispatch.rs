@@ -6,7 +6,7 @@
 
 use std::{collections::VecDeque, ops::Range};
 
-use super::schedule::Arrivals;
+use super::schedule::{Arrivals, Replay};
 
 /// The arrivals of one shard in one phase.
 #[derive(Debug)]
@@ -58,8 +58,11 @@ impl Dispatch {
         }
     }
 
-    pub(crate) fn arrivals_mut(&mut self) -> Option<&mut Arrivals> {
-        self.arrivals.as_mut()
+    pub(crate) fn replay_mut(&mut self) -> Option<&mut Replay> {
+        match &mut self.arrivals {
+            Some(Arrivals::Replay(replay)) => Some(replay),
+            _ => None,
+        }
     }
 
     /// Moves arrivals that are due at `now_ns` to the backlog, or drops them if it is full. As many arrivals as there are

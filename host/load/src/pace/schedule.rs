@@ -113,7 +113,11 @@ impl Replay {
     }
 
     pub(crate) fn intended_ns(&self, index: u64) -> Option<u64> {
-        let position = usize::try_from(index.checked_sub(self.base)?).ok()?;
+        self.stored_ns(usize::try_from(index.checked_sub(self.base)?).ok()?)
+    }
+
+    /// The arrival time at this position among those that are stored.
+    pub(crate) fn stored_ns(&self, position: usize) -> Option<u64> {
         self.times_ns.get(position).copied()
     }
 

@@ -13,6 +13,7 @@ use bytes::Bytes;
 
 use super::templates::prefixed;
 use crate::net::prepared::Overrides;
+use crate::pace::{clock::as_ns, schedule::Replay};
 use crate::request::{Outcomes, Source, SourceError, parse_path};
 
 /// Requests to ask for in the first call. Later calls ask for more or fewer, so that each takes about `CALL_BUDGET`.
@@ -21,6 +22,10 @@ const MIN_LIMIT: u32 = 8;
 const MAX_LIMIT: u32 = 256;
 /// Requests to ask for at once if the source reacts to outcomes: with fewer requests prefetched, it decides by newer outcomes.
 const REACTIVE_LIMIT: u32 = 16;
+/// One request is prefetched for each client, or for each arrival of a burst, up to this many.
+pub(super) const MAX_PREFETCH: usize = 512;
+/// The requests of a burst are fetched no earlier than this before the burst.
+const LONGEST_LEAD: Duration = Duration::from_millis(200);
 /// Largest total size of prefetched paths and bodies, so fewer requests are prefetched if their bodies are large.
 const MAX_READY_BYTES: usize = 16 << 20;
 /// Longest time that one call of the source should block the thread.
@@ -77,6 +82,8 @@ pub(crate) struct Feed {
     wants_outcomes: bool,
     owns_arrivals: bool,
     outcomes: Outcomes,
+    /// How long the last refill took.
+    last_call: Duration,
     /// The error of a source that failed while requests were prefetched. It is reported after these requests were sent.
     failed: Option<SourceError>,
 }
@@ -101,6 +108,7 @@ impl Feed {
             },
             remaining: total,
             outcomes: Outcomes::default(),
+            last_call: Duration::ZERO,
             failed: None,
         }
     }
@@ -147,10 +155,41 @@ impl Feed {
         } else {
             half.max(low_water)
         };
+        self.has_room(mark)
+    }
+
+    fn has_room(&self, most: usize) -> bool {
         self.state == State::Open
             && self.remaining > 0
-            && self.ready.len() < mark
+            && self.ready.len() < most
             && self.ready_bytes < MAX_READY_BYTES
+    }
+
+    pub(crate) fn last_call(&self) -> Duration {
+        self.last_call
+    }
+
+    /// When to fetch the request for the first arrival that has none. A source that reacts to outcomes is asked as late as
+    /// possible, but early enough for the longest burst: twice the time of the calls that it would take.
+    pub(crate) fn fetch_by_ns(&self, replay: &Replay) -> Option<u64> {
+        if !self.wants_outcomes || !self.has_room(MAX_PREFETCH) {
+            return None;
+        }
+        let lead = self.last_call * (2 * MAX_PREFETCH as u32 / REACTIVE_LIMIT);
+        let due_ns = replay.stored_ns(self.ready.len())?;
+        Some(due_ns.saturating_sub(as_ns(lead.min(LONGEST_LEAD))))
+    }
+
+    /// Fetches the requests of a burst at the very beginning of the phase. Returns the arrival times that it asked for.
+    pub(crate) fn fetch_first_burst(&mut self) -> Result<Replay, SourceError> {
+        let mut replay = Replay::default();
+        while self.wants_outcomes
+            && (!self.needs_times(&replay) || self.schedule(&mut replay)?)
+            && self.fetch_by_ns(&replay) == Some(0)
+        {
+            self.refill()?;
+        }
+        Ok(replay)
     }
 
     /// True if the source had no requests when it was last asked, but may have more later.
@@ -212,12 +251,14 @@ impl Feed {
 
     /// Asks the source once for more requests. If the source fails, the error is returned only when no request is left.
     pub(crate) fn refill(&mut self) -> Result<(), SourceError> {
+        let started = Instant::now();
         if self.failed.is_none()
             && let Err(error) = self.ask()
         {
             self.state = State::Done;
             self.failed = Some(error);
         }
+        self.last_call = started.elapsed();
         match (self.ready.is_empty(), &self.failed) {
             (true, Some(error)) => Err(error.clone()),
             _ => Ok(()),
@@ -290,19 +331,26 @@ impl Feed {
         }
     }
 
-    /// Fetches the next arrival times from a source that provides them.
-    pub(crate) fn schedule(&mut self) -> Result<Vec<u64>, SourceError> {
+    /// True if a ready request has no arrival time. Of a source that reacts to outcomes, one more time is needed to see a burst come.
+    pub(crate) fn needs_times(&self, replay: &Replay) -> bool {
+        replay.len() < (self.ready.len() + usize::from(self.wants_outcomes)).max(1)
+    }
+
+    /// Adds the source's next arrival times to `replay`. False if it has none now.
+    pub(crate) fn schedule(&mut self, replay: &mut Replay) -> Result<bool, SourceError> {
         let times = guarded(|| self.source.schedule(MAX_LIMIT))?;
-        if times.len() > MAX_LIMIT as usize {
-            return Err(SourceError {
-                code: "malformed-schedule".to_owned(),
-                message: format!(
-                    "{} arrival times came, but at most {MAX_LIMIT} were asked for",
-                    times.len()
-                ),
-            });
-        }
-        Ok(times)
+        let message = if times.len() > MAX_LIMIT as usize {
+            let count = times.len();
+            format!("{count} arrival times came, but at most {MAX_LIMIT} were asked for")
+        } else if !replay.extend(&times) {
+            "arrival times must ascend over all calls of schedule".to_owned()
+        } else {
+            return Ok(!times.is_empty());
+        };
+        Err(SourceError {
+            code: "malformed-schedule".to_owned(),
+            message,
+        })
     }
 }
 

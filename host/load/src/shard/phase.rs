@@ -56,8 +56,6 @@ const MAX_RESENDS: u32 = 16;
 const QUICK_CALL: Duration = Duration::from_millis(1);
 /// Watches that are to be held this long are held as long as the load goes on.
 const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
-/// One request is prefetched for each client, up to this many.
-pub(super) const MAX_PREFETCH: usize = 512;
 
 /// What a phase sends, and when.
 pub(super) struct Work {
@@ -183,8 +181,6 @@ pub(super) struct Phase {
     needs_client: bool,
     /// When the source was last asked for requests.
     asked: Instant,
-    /// How long the last call of the source took.
-    last_call: Duration,
     /// Since when requests have been ready. Arrivals that were due earlier had to wait for the source.
     fed_since_ns: u64,
     pub(super) is_stopped: bool,
@@ -274,7 +270,6 @@ impl Phase {
             signals: Rc::default(),
             needs_client: false,
             asked: start,
-            last_call: Duration::ZERO,
             fed_since_ns: 0,
             is_stopped: false,
             is_time_up: false,
@@ -504,9 +499,10 @@ impl Phase {
                 at = Instant::now();
                 now_ns = self.clock.at_ns(at);
             }
-            // Few requests are kept of a source that reacts to outcomes, so a burst has to ask for more.
-            let is_in_time =
-                self.feed.wants_outcomes() && !self.feed.is_empty() && self.last_call < QUICK_CALL;
+            // Few requests are kept of a source that reacts to outcomes, so clients that become free together have to ask for more.
+            let is_in_time = self.feed.wants_outcomes()
+                && !self.feed.is_empty()
+                && self.feed.last_call() < QUICK_CALL;
             if !had_failed && !is_in_time {
                 self.recorder.counters.feed_starved += 1;
             }

@@ -17,11 +17,11 @@ use tokio::{
 
 use super::{
     credentials::Credentials,
-    feed::{Feed, guarded},
+    feed::{Feed, MAX_PREFETCH, guarded},
     intervals::{Intervals, Piece},
     outage::Outage,
     park,
-    phase::{MAX_PREFETCH, Phase, Progress, Signals, Work, call},
+    phase::{Phase, Progress, Signals, Work, call},
     templates::{Templates, base_headers},
     thread_time::ThreadTime,
 };
@@ -417,20 +417,22 @@ async fn prepare(
     while feed.is_below(wanted) {
         feed.refill()?;
     }
+    let replay = feed.owns_arrivals().then(|| feed.fetch_first_burst());
+    let replay = replay.transpose()?;
     let connections = pool.connections_of(&assignment.clients).await;
     let connections = connections.map_err(|error| SourceError {
         code: "connect".to_owned(),
         message: error.to_string(),
     })?;
     let work = Work {
-        dispatch: dispatch(assignment, share, feed.owns_arrivals()),
+        dispatch: dispatch(assignment, share, replay),
         feed,
         templates,
     };
     Ok((work, connections))
 }
 
-fn dispatch(assignment: &Assignment, share: Share, owns_arrivals: bool) -> Dispatch {
+fn dispatch(assignment: &Assignment, share: Share, replay: Option<Replay>) -> Dispatch {
     let Assignment { plan, config, .. } = assignment;
     let limits = Limits {
         total: plan.total.map_or(u64::MAX, |total| share.of(total)),
@@ -439,7 +441,7 @@ fn dispatch(assignment: &Assignment, share: Share, owns_arrivals: bool) -> Dispa
         max_backlog: share.of(config.max_backlog_of(plan)),
     };
     let arrivals = match plan.pace {
-        _ if owns_arrivals => Some(Arrivals::Replay(Replay::default())),
+        _ if replay.is_some() => replay.map(Arrivals::Replay),
         Pace::Closed => None,
         Pace::Open { rate_per_sec } => Some(Arrivals::Rate(ConstantRate::new(rate_per_sec, share))),
     };

@@ -291,6 +291,56 @@ fn the_next_time_may_depend_on_an_answer_when_all_requests_are_there() {
     assert_eq!(result.series[0].succeeded, 5);
 }
 
+/// A source that reacts to outcomes, takes 2 ms for a call, and sends bursts of 400 requests a second apart.
+struct SlowBursts {
+    templates: Vec<Template>,
+    times_ns: VecDeque<u64>,
+}
+
+impl Source for SlowBursts {
+    fn templates(&self) -> &[Template] {
+        &self.templates
+    }
+    fn next(&mut self, count: u32) -> Result<Batch, SourceError> {
+        std::thread::sleep(Duration::from_millis(2));
+        Ok(Batch {
+            count,
+            ..Batch::default()
+        })
+    }
+    fn wants_outcomes(&self) -> bool {
+        true
+    }
+    fn observe(&mut self, _: Outcomes) -> Result<(), SourceError> {
+        Ok(())
+    }
+    fn owns_arrivals(&self) -> bool {
+        true
+    }
+    fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
+        let count = self.times_ns.len().min(limit as usize);
+        Ok(self.times_ns.drain(..count).collect())
+    }
+}
+
+#[test]
+fn the_requests_of_a_burst_are_fetched_before_it_is_due() {
+    let starved = |requests: u64| {
+        let factory: SourceFactory = Arc::new(move |_| {
+            Ok(Box::new(SlowBursts {
+                templates: vec![template("/a")],
+                times_ns: (0..requests).map(|at| at / 400 * 1_000_000_000).collect(),
+            }) as Box<dyn Source>)
+        });
+        let (result, _) = run_with(Options::default(), 1, &plan(requests, 400), &factory);
+        assert_eq!(result.series[0].succeeded, requests);
+        result.counters[counter::FEED_STARVED]
+    };
+    assert_eq!(starved(400), 0, "the burst at the very beginning");
+    // Without fetching ahead, a burst waits for 24 calls. A busy machine may not make all of them in time.
+    assert!((0..10).any(|_| starved(800) < 20));
+}
+
 #[test]
 fn all_arrivals_of_a_replay_count_that_were_due() {
     let source = Trace {

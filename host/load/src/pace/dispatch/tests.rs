@@ -158,7 +158,7 @@ fn listed_arrivals_end_when_the_source_says_so() {
     assert!(!dispatch.is_exhausted());
     assert_eq!(drain(&mut dispatch, 25, 1), [20]);
     assert!(!dispatch.is_exhausted());
-    let Some(Arrivals::Replay(replay)) = dispatch.arrivals_mut() else {
+    let Some(replay) = dispatch.replay_mut() else {
         panic!("replay");
     };
     replay.end();

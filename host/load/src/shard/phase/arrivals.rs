@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::{MAX_PREFETCH, Phase};
-use crate::{pace::schedule::Arrivals, request::SourceError};
+use super::Phase;
+use crate::{request::SourceError, shard::feed::MAX_PREFETCH};
 
 /// Pause before a source without requests is asked again, if there is no outcome in the meantime.
 const ASK_AGAIN: Duration = Duration::from_millis(1);
@@ -38,9 +38,18 @@ impl Phase {
                 return Some(next.map_or(again, |next| next.min(again)));
             }
         } else {
+            let replay = self.dispatch.replay_mut();
+            let fetch_by = replay.and_then(|replay| self.feed.fetch_by_ns(replay));
+            let fetch_by = fetch_by
+                .filter(|_| !self.needs_client)
+                .map(|ns| self.clock.moment(ns));
+            if !self.is_feed_low() && fetch_by.is_none_or(|by| by > now) {
+                return next.into_iter().chain(fetch_by).min();
+            }
             // Refill only if there is enough time before the next release; otherwise refill after it.
-            let has_time = next.is_none_or(|next| next <= now || next > now + self.last_call);
-            if !self.is_feed_low() || (!has_time && self.feed.len() > 4) {
+            let done = now + self.feed.last_call();
+            let has_time = next.is_none_or(|next| next <= now || next > done);
+            if !has_time && self.feed.len() > 4 {
                 return next;
             }
         }
@@ -68,7 +77,6 @@ impl Phase {
         let was_empty = self.feed.is_empty();
         self.asked = Instant::now();
         let result = self.feed.refill();
-        self.last_call = self.asked.elapsed();
         if was_empty && !self.feed.is_empty() {
             self.fed_since_ns = self.clock.at_ns(Instant::now());
         }
@@ -79,27 +87,17 @@ impl Phase {
 
     /// Fetches as many arrival times as there are requests ready, if the source provides them.
     pub(in crate::shard) fn reschedule(&mut self) -> Result<(), SourceError> {
-        if !self.feed.owns_arrivals() {
-            return Ok(());
-        }
-        let Some(Arrivals::Replay(replay)) = self.dispatch.arrivals_mut() else {
+        let Some(replay) = self.dispatch.replay_mut() else {
             return Ok(());
         };
-        while !replay.is_ended() && replay.len() < self.feed.len().max(1) {
-            let times = self.feed.schedule()?;
-            if times.is_empty() {
+        while !replay.is_ended() && self.feed.needs_times(replay) {
+            if !self.feed.schedule(replay)? {
                 // A source that reacts to outcomes may set the next time after one that is still to come.
                 let is_waiting = self.busy > 0 || replay.len() > 0 || self.feed.is_empty();
                 if !(self.feed.wants_outcomes() && is_waiting) {
                     replay.end();
                 }
                 break;
-            }
-            if !replay.extend(&times) {
-                return Err(SourceError {
-                    code: "malformed-schedule".to_owned(),
-                    message: "arrival times must ascend over all calls of schedule".to_owned(),
-                });
             }
         }
         Ok(())
