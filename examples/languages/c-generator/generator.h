@@ -126,7 +126,7 @@ typedef struct kperf_workload_requests_template_t {
   // body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
   // At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
   generator_list_string_t   capture;
-  // Further wishes by name; unknown ones are ignored. Known: `hold-ms` (kind `watch`).
+  // Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
   kperf_workload_requests_list_label_t   hints;
 } kperf_workload_requests_template_t;
 

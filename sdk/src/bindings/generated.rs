@@ -6709,7 +6709,7 @@ pub mod kperf {
         /// body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
         /// At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
         pub capture: _rt::Vec::<_rt::String>,
-        /// Further wishes by name; unknown ones are ignored. Known: `hold-ms` (kind `watch`).
+        /// Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
         pub hints: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Template {

@@ -44,7 +44,7 @@ type Template struct {
 	// body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
 	// At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
 	Capture []string
-	// Further wishes by name; unknown ones are ignored. Known: `hold-ms` (kind `watch`).
+	// Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
 	Hints []kperf_core_vocabulary.Label
 }
 
