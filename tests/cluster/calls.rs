@@ -4,8 +4,9 @@ use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
-    sync::LazyLock,
+    sync::{LazyLock, mpsc},
     thread,
+    time::{Duration, SystemTime},
 };
 
 use kperf_control_plane::{ControlPlane, Options};
@@ -164,4 +165,143 @@ fn clusterloader2_waits_until_services_answer_and_keeps_the_metrics_of_the_serve
     let samples = metrics["APIServerMetrics"]["apiserver_request_total"].as_array();
     let mut samples = samples.unwrap().iter();
     assert!(samples.any(|one| one["metric"]["subresource"] == "exec"));
+}
+
+/// Stands in for kube-burner's `netpolproxy`: all planned connections are open at `opened`, but those of the policy `stuck`.
+fn serve_proxy(opened: String) -> mpsc::Receiver<Value> {
+    let listener = TcpListener::bind("127.0.0.1:9002").unwrap();
+    let (sender, plans) = mpsc::channel();
+    thread::spawn(move || {
+        let mut results = json!({});
+        for mut stream in listener.incoming().flatten() {
+            let mut reader = BufReader::new(&stream);
+            let lines = (&mut reader).lines().map_while(Result::ok);
+            let head: String = lines.take_while(|line| !line.is_empty()).collect();
+            if head.starts_with("POST /initiate") {
+                let mut values = serde_json::Deserializer::from_reader(reader).into_iter();
+                let plan: Value = values.next().unwrap().unwrap();
+                for (client, entries) in plan.as_object().unwrap() {
+                    let entries = entries.as_array().unwrap().iter();
+                    let open = entries.filter(|entry| entry["netpol"] != "stuck");
+                    let servers = open.flat_map(|entry| entry["addresses"].as_array().unwrap());
+                    let result = |server| json!({"address": server, "timestamp": opened});
+                    results[client] = servers.map(result).collect();
+                }
+                sender.send(plan).unwrap();
+            }
+            let done = json!({"result": true});
+            let is_results = head.starts_with("GET /results");
+            let answer = if is_results { &results } else { &done };
+            write!(stream, "HTTP/1.0 200 x\r\n\r\n{answer}").ok();
+        }
+    });
+    plans
+}
+
+#[test]
+fn kube_burner_measures_when_policies_let_pods_connect() {
+    if skip("a control plane") {
+        return;
+    }
+    let kperf = kperf!();
+    let in_an_hour = SystemTime::now() + Duration::from_secs(3600);
+    let plans = serve_proxy(humantime::format_rfc3339(in_an_hour).to_string());
+    kperf.write(
+        "pod.yml",
+        "{apiVersion: v1, kind: Pod, metadata: {name: 'p-{{.Replica}}', labels: {num: '{{.Replica}}'}}, \
+         spec: {containers: [{name: c, image: i}]}}",
+    );
+    // With a long name, the plan does not fit into one command.
+    let long = "x".repeat(240);
+    let policy = |name: &str, num: &str, port: u16| {
+        let names = json!({"key": "kubernetes.io/metadata.name", "operator": "In", "values": ["policed-0", "policed-1"]});
+        let from = json!({"namespaceSelector": {"matchExpressions": [names]},
+            "podSelector": {"matchExpressions": [{"key": "num", "operator": "NotIn", "values": ["9"]}]}});
+        let spec = json!({"podSelector": {"matchLabels": {"num": num}}, "ingress": [{"from": [from], "ports": [{"port": port}]}]});
+        json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": name}, "spec": spec})
+    };
+    let policies = [
+        policy(&long, "1", 8080),
+        policy("same-pods", "1", 8080),
+        policy("stuck", "2", 8080),
+        policy("other-port", "3", 80),
+    ];
+    let policies = policies.map(|policy| format!("{policy:#}\n"));
+    kperf.write("policies.yml", &policies.join("---\n"));
+    let job = |name: &str, replicas: u32| {
+        json!({"name": name, "namespace": "policed", "jobIterations": 2, "qps": 50, "burst": 50, "preLoadImages": false,
+            "objects": [{"objectTemplate": format!("{name}.yml"), "replicas": replicas}]})
+    };
+    let limit =
+        |metric: &str| json!({"conditionType": "Ready", "metric": metric, "threshold": "1h"});
+    let measured = json!({"name": "netpolLatency", "thresholds": [limit("P50"), limit("Max")]});
+    let file = json!({"global": {"measurements": [measured]}, "jobs": [job("pod", 9), job("policies", 1)]});
+    kperf.write("jobs.yml", &file.to_string());
+    let outputs = ["--output=json=r.json", "--output=kube_burner_json=out/"];
+    let run = ["run", "jobs.yml", "--kubeconfig", &admin(&PLANE)];
+    let ran = kperf.run(&[&run[..], &outputs, &["--set=reportObjects=true"]].concat());
+    let _ = ran.expect(3);
+
+    // Sixteen clients try pods 1 and 2 of both namespaces, but not themselves; `same-pods` adds nothing.
+    let plan = plans.try_recv().unwrap();
+    assert!(plan.to_string().len() > 8 << 10);
+    let entries = plan.as_object().unwrap().values();
+    let entries: Vec<_> = entries.flat_map(|of| of.as_array().unwrap()).collect();
+    assert_eq!(entries.len(), 16 * 4 - 4);
+    assert!(entries.iter().all(|entry| entry["ports"] == json!([8080])));
+
+    let report = kperf.json("r.json");
+    let lacking = finding(&report, "not-measured").unwrap();
+    assert!(lacking.contains("2 of 6 policies"), "{lacking}");
+    let missed = finding(&report, "threshold-exceeded").unwrap();
+    assert!(missed.contains("Max of Ready is not known"), "{missed}");
+    let quantiles = kperf.json("out/netpolLatencyQuantilesMeasurement-policies.json");
+    let median_ms = quantiles[0]["P50"].as_u64().unwrap();
+    assert!((3_000_000..3_610_000).contains(&median_ms), "{quantiles}");
+    let documents = kperf.json("out/netpolLatencyMeasurement-policies.json");
+    assert_eq!(documents.as_array().unwrap().len(), 4);
+}
+
+#[test]
+fn clusterloader2_takes_a_node_out_of_load_balancers_until_they_have_followed() {
+    if skip("a control plane") {
+        return;
+    }
+    let kperf = kperf!();
+    kperf.write("service.yaml", &service("{{.Name}}", 80));
+    let call = |action: &str| {
+        let params =
+            json!({"action": action, "labelSelector": "called=yes", "namespace": "synced-1"});
+        json!({"measurements": [{"method": "LoadBalancerNodeSyncLatency", "identifier": "m", "params": params}]})
+    };
+    let bundle = json!([{"basename": "web", "objectTemplatePath": "service.yaml"}]);
+    let phase = json!({"namespaceRange": {"min": 1, "max": 1}, "replicasPerNamespace": 2, "tuningSet": "q", "objectBundle": bundle});
+    let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "synced"},
+        "steps": [{"phases": [phase]}, call("measure"), call("gather")], "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}]});
+    kperf.write("config.yaml", &format!("{config:#}"));
+    let run = ["run", "config.yaml", "--output=json=r.json"];
+    let mut running = kperf.start(&[&run[..], &["--kubeconfig", &admin(&PLANE)]].concat());
+    let client = PLANE.client().unwrap();
+    let excluded = || {
+        let path =
+            "/api/v1/nodes?labelSelector=node.kubernetes.io/exclude-from-external-load-balancers";
+        let nodes: Value = serde_json::from_str(&client.get(path).unwrap().text).unwrap();
+        nodes["items"].as_array().unwrap().len()
+    };
+    running.until("a node is excluded", || match excluded() {
+        1 => Ok(()),
+        count => Err(format!("{count} are")),
+    });
+    // A cloud's controller would write these.
+    for name in ["web-0", "web-1"] {
+        let event = json!({"metadata": {"name": name}, "reason": "UpdatedLoadBalancer",
+            "involvedObject": {"kind": "Service", "namespace": "synced-1", "name": name}});
+        let answer = client.post("/api/v1/namespaces/synced-1/events", &event);
+        answer.unwrap().success().unwrap();
+    }
+    let _ = running.end().expect(0);
+    assert_eq!(excluded(), 0);
+    let report = kperf.json("r.json");
+    let times = &distribution(&report, "nodesync_start_to_complete")["times"];
+    assert_eq!(times["count"], 2, "{times}");
 }

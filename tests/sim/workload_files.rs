@@ -67,13 +67,13 @@ fn what_differs_is_said_while_the_run_can_still_be_stopped() {
     );
     let job = json!({"name": "j", "namespace": "j", "jobIterations": 2, "qps": 50, "burst": 50, "jobPause": "10m",
         "objects": [{"objectTemplate": "cm.yml", "replicas": 1}]});
-    let file = json!({"global": {"measurements": [{"name": "netpolLatency"}]}, "jobs": [job]});
+    let file = json!({"global": {"measurements": [{"name": "raLatency"}]}, "jobs": [job]});
     kperf.write("jobs.yml", &file.to_string());
     // kube-burner's callers set several values at once.
     let run = ["run", "jobs.yml", "--kubeconfig", server.kubeconfig()];
     let sets = ["--set", "global.gc=false,jobs.0.jobIterations=3"];
     let mut running = kperf.start(&[&run[..], &sets].concat());
-    running.until_says("warning: netpolLatency");
+    running.until_says("warning: raLatency");
     running.interrupt();
     running.end().expect(130);
     let planned = kperf.run(&[&run[..], &sets, &["--dry-run"]].concat());

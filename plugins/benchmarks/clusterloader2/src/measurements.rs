@@ -14,6 +14,7 @@ mod job_latency;
 pub mod limits;
 mod network;
 mod network_policies;
+mod node_sync;
 mod nodes;
 mod ooms;
 pub mod pod_startup;
@@ -71,6 +72,7 @@ pub enum Task {
     Network(network::Task),
     NetworkPolicies(network_policies::Task),
     Nodes(nodes::Wanted),
+    NodeSync(node_sync::Task),
     PodStartup(pod_startup::Task),
     Probes(probes::Task),
     Prometheus(prometheus::Task),
@@ -100,6 +102,7 @@ pub(crate) struct Started {
     job_latency: Kept<execute::Followed>,
     network: Kept<network::Traffic>,
     network_policies: Kept<network_policies::Setup>,
+    node_sync: Kept<node_sync::Synced>,
     pod_startup: Kept<pod_startup::Followed>,
     /// When the probes were ready.
     probes: Kept<u64>,
@@ -151,6 +154,9 @@ impl Task {
                 probes::Task::read(method, verb, fields)?.map(Self::Probes)
             }
             "JobLifecycleLatency" => job_latency::Task::read(verb, fields)?.map(Self::JobLatency),
+            "LoadBalancerNodeSyncLatency" => {
+                node_sync::Task::read(verb, fields)?.map(Self::NodeSync)
+            }
             "NetworkPerformanceMetrics" => network::Task::read(verb, fields)?.map(Self::Network),
             "NetworkPolicyEnforcement" => {
                 network_policies::Task::read(verb, fields)?.map(Self::NetworkPolicies)
@@ -259,6 +265,7 @@ impl Task {
             Self::Network(task) => task.run(identifier, execution).await,
             Self::NetworkPolicies(task) => task.run(identifier, execution).await,
             Self::Nodes(wanted) => wanted.wait(execution).await,
+            Self::NodeSync(task) => task.run(identifier, execution).await,
             Self::PodStartup(task) => task.run(identifier, execution),
             Self::Probes(task) => task.run(identifier, execution).await,
             Self::Prometheus(task) => task.run(identifier, execution),

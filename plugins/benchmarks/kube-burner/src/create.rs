@@ -34,7 +34,7 @@ pub(crate) fn in_steps(execution: &mut Execution<'_>, work: Work<'_>) -> Result<
     for iterations in steps.iterations(work.job.job_iterations) {
         let problems = execution.problems.0.len();
         let mut creation = Creation::start(execution, work)?;
-        let measured = Measured::start(execution, work.job, Some(iterations))?;
+        let measured = Measured::start(execution, work, Some(iterations))?;
         let began_ns = run::now_ns();
         let mut done = creation.run(execution, iterations, Some(iterations));
         if done.is_ok() {

@@ -169,7 +169,7 @@ impl<'a> Execution<'a> {
         let watchers = Watchers::start(job, self.start_unix_us)?;
         let has_steps = job.incremental_load.is_some() && job.job_type == "create";
         if self.measured.is_none() && !has_steps {
-            self.measured = Some(Measured::start(self, job, None)?);
+            self.measured = Some(Measured::start(self, work, None)?);
         }
         // The hook may install the kinds that the job creates.
         self.hooks(work, "beforeJobExecution")?;

@@ -112,14 +112,8 @@ impl Found {
         {
             return Err(failure.clone());
         }
-        let mut objects = Vec::new();
-        while let Ok(tracker) = &tracker {
-            let page = tracker.objects(objects.len() as u64);
-            if page.is_empty() {
-                break;
-            }
-            objects.extend(page.into_iter().map(FoundObject::new));
-        }
+        let objects = tracker.iter().flat_map(workload::tracked::objects);
+        let objects = objects.map(FoundObject::new).collect();
         Ok(Self {
             kind,
             tracker,

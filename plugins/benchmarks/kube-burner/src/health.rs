@@ -18,22 +18,15 @@ pub(crate) fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
         }
         Err(failure) => return Err(failure),
     };
-    let mut offset = 0;
-    loop {
-        let page = nodes.objects(offset);
-        if page.is_empty() {
-            return Ok(());
-        }
-        offset += page.len() as u64;
-        for node in page {
-            let conditions = node.captures.first().map_or("", String::as_str);
-            if let Some(condition) = unhealthy(conditions) {
-                let message = format!("node {} is not healthy: {condition}", node.name);
-                problems.add("unhealthy", message);
-                return Ok(());
-            }
+    for node in workload::tracked::objects(&nodes) {
+        let conditions = node.captures.first().map_or("", String::as_str);
+        if let Some(condition) = unhealthy(conditions) {
+            let message = format!("node {} is not healthy: {condition}", node.name);
+            problems.add("unhealthy", message);
+            break;
         }
     }
+    Ok(())
 }
 
 /// The first condition of a node that is not as it should be: `Ready` must be true, and all others false.

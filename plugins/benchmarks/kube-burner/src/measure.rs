@@ -2,19 +2,21 @@
 //! create them itself.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::label;
+use workload::{label, tracked};
 
 mod documents;
 mod growth;
 mod known;
 mod limit;
 mod machines;
+mod pod;
+mod policies;
 mod pprof;
 mod services;
 
 use crate::{
     create::Creation,
-    execute::Execution,
+    execute::{Execution, Work},
     file::{Job, Measurement, Threshold},
     namespaces,
 };
@@ -23,6 +25,7 @@ use known::{MEASURES, Measure};
 pub(crate) use known::{METRICS, conditions};
 use limit::{judge, times_ns};
 use machines::Machines;
+use policies::Policies;
 use pprof::Pprof;
 use services::Services;
 
@@ -88,12 +91,8 @@ impl Followed {
         let is_of_jobs = !execution.source.file.jobs.is_empty();
         let before = tracker.counts().seen;
         let mut versions = Vec::new();
-        while measure.counts_changed() {
-            let page = tracker.objects(versions.len() as u64);
-            if page.is_empty() {
-                break;
-            }
-            versions.extend(page.iter().map(known::version_of));
+        if measure.counts_changed() {
+            versions.extend(tracked::objects(&tracker).map(|object| known::version_of(&object)));
         }
         Ok(Self {
             measure,
@@ -125,28 +124,18 @@ impl Followed {
         let required = milestones
             .iter()
             .position(|one| Some(&*one.name) == required);
-        let mut at = 0;
-        loop {
-            let page = self.tracker.objects(at);
-            if page.is_empty() {
-                return;
-            }
-            for object in page {
-                let is_new = at >= self.before;
-                let version = usize::try_from(at)
-                    .ok()
-                    .and_then(|at| self.versions.get(at));
-                let has_changed = version.is_some_and(|then| *then != known::version_of(&object));
-                let mut job = self.within.iter();
-                let is_of_job = job.all(|job| namespaces::is_of(job, &object.namespace));
-                let was_ready = || {
-                    let stamp = required.and_then(|at| object.stamps.get(at));
-                    stamp.is_some_and(|stamp| stamp.api_unix_us > 0)
-                };
-                if is_of_job && (is_new || has_changed && was_ready()) {
-                    each(&object, !is_new);
-                }
-                at += 1;
+        for (at, object) in tracked::objects(&self.tracker).enumerate() {
+            let is_new = at as u64 >= self.before;
+            let version = self.versions.get(at);
+            let has_changed = version.is_some_and(|then| *then != known::version_of(&object));
+            let mut job = self.within.iter();
+            let is_of_job = job.all(|job| namespaces::is_of(job, &object.namespace));
+            let was_ready = || {
+                let stamp = required.and_then(|at| object.stamps.get(at));
+                stamp.is_some_and(|stamp| stamp.api_unix_us > 0)
+            };
+            if is_of_job && (is_new || has_changed && was_ready()) {
+                each(&object, !is_new);
             }
         }
     }
@@ -182,6 +171,16 @@ fn call_services(
     }
 }
 
+/// Warns of a measurement that has failed, and returns a sentence if it has limits. Only an interruption ends the run.
+fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<String>, Failure> {
+    if failure.code == "interrupted" {
+        return Err(failure);
+    }
+    let message = format!("{name} is not measured: {}", failure.message);
+    run::report_finding("warning", "not-measured", &message);
+    Ok(has_limits.then(|| format!("{name} is not measured, so its thresholds are not kept")))
+}
+
 /// The measurements of a job, while it runs.
 pub(crate) struct Measured {
     job: String,
@@ -193,6 +192,7 @@ pub(crate) struct Measured {
     unjudged: Vec<String>,
     followed: Vec<Followed>,
     growth: Option<Growth>,
+    policies: Option<Policies>,
     pprof: Option<Pprof>,
     services: Option<Services>,
 }
@@ -201,9 +201,10 @@ impl Measured {
     /// Begins to follow what the job's measurements are about.
     pub(crate) fn start(
         execution: &Execution<'_>,
-        job: &Job,
+        work: Work<'_>,
         step: Option<u64>,
     ) -> Result<Self, Failure> {
+        let (job, mut policies) = (work.job, None);
         let (mut followed, mut unjudged, mut growth) = (Vec::new(), Vec::new(), None);
         let asked = merged(
             &execution.source.file.global.measurements,
@@ -222,6 +223,12 @@ impl Measured {
                 unjudged.push(format!(
                     "{name} is not measured here, so its thresholds are not kept"
                 ));
+            }
+            if name == policies::NAME {
+                match Policies::start(execution, work, &thresholds) {
+                    Ok(started) => policies = started,
+                    Err(why) => unjudged.extend(give_up(&name, !thresholds.is_empty(), why)?),
+                }
             }
             if name == "pvcLatency" {
                 growth = Some(Growth::start(execution, job)?);
@@ -247,6 +254,7 @@ impl Measured {
             has_to_wait: job.wait_when_finished || job.pod_wait || job.churn().is_some(),
             followed,
             growth,
+            policies,
             pprof,
             services,
             unjudged,
@@ -282,6 +290,16 @@ impl Measured {
         workload::meanwhile::set(None);
         if let Some(growth) = &self.growth {
             growth.report(&self.job);
+        }
+        if let Some(policies) = self.policies.take().filter(|_| is_whole) {
+            let has_limits = policies.has_limits();
+            let missed = match policies.finish(execution, &self) {
+                Ok(missed) => missed,
+                Err(why) => Vec::from_iter(give_up(policies::NAME, has_limits, why)?),
+            };
+            for message in missed {
+                execution.problems.add("threshold-exceeded", message);
+            }
         }
         for message in &self.unjudged {
             if !execution.problems.0.contains(message) {

@@ -5,7 +5,7 @@ use workload::invalid;
 
 use crate::{
     duration::Duration,
-    execute::{Execution, pause},
+    execute::{Execution, Work, pause},
     file::{File, Job},
     measure::Measured,
 };
@@ -72,7 +72,14 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
         name: observe.job_name,
         ..Job::default()
     };
-    let measured = Measured::start(execution, &job, None)?;
+    let measured = Measured::start(
+        execution,
+        Work {
+            job: &job,
+            templates: &[],
+        },
+        None,
+    )?;
     if measured.is_empty() {
         let message = "nothing that the file names is measured here";
         execution.problems.add("not-measured", message.to_owned());

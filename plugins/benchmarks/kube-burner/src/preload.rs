@@ -217,17 +217,9 @@ fn daemon_set(work: Work<'_>, images: &BTreeSet<String>, namespace: &str) -> Val
 
 /// Number of images that nodes have, over all nodes.
 fn pulled(pods: &Tracker) -> u64 {
-    let (mut pulled, mut offset) = (0, 0);
-    loop {
-        let page = pods.objects(offset);
-        if page.is_empty() {
-            return pulled;
-        }
-        offset += page.len() as u64;
-        let statuses = page.iter().filter_map(|pod| pod.captures.first());
-        let statuses = statuses.filter_map(|text| serde_json::from_str::<Vec<Value>>(text).ok());
-        pulled += statuses.flatten().filter(is_pulled).count() as u64;
-    }
+    let statuses = workload::tracked::objects(pods).map(|pod| workload::tracked::capture(&pod, 0));
+    let statuses = statuses.filter_map(|list| serde_json::from_value::<Vec<Value>>(list).ok());
+    statuses.flatten().filter(is_pulled).count() as u64
 }
 
 /// True if a container has got as far as it can without a program to run.

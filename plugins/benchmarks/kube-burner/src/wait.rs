@@ -232,26 +232,20 @@ impl Awaited {
 
     /// Number of ready objects, and of all.
     fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
-        let (mut ready, mut all, mut offset) = (0, 0, 0);
-        loop {
-            let page = tracker.objects(offset);
-            if page.is_empty() {
-                return (ready, all);
-            }
-            offset += page.len() as u64;
-            let is_gone = |object: &&Tracked| {
-                let deleted = object.stamps.first();
-                deleted.is_some_and(|deleted| deleted.received_ns > 0)
+        let (mut ready, mut all) = (0, 0);
+        let is_gone = |object: &Tracked| {
+            let deleted = object.stamps.first();
+            deleted.is_some_and(|deleted| deleted.received_ns > 0)
+        };
+        for object in workload::tracked::objects(tracker).filter(|object| !is_gone(object)) {
+            let field = |path: &str| {
+                let at = paths.binary_search(&path).ok()?;
+                serde_json::from_str(object.captures.get(at)?).ok()
             };
-            for object in page.iter().filter(|object| !is_gone(object)) {
-                let field = |path: &str| {
-                    let at = paths.binary_search(&path).ok()?;
-                    serde_json::from_str(object.captures.get(at)?).ok()
-                };
-                all += 1;
-                ready += u64::from(self.is_ready(&field));
-            }
+            all += 1;
+            ready += u64::from(self.is_ready(&field));
         }
+        (ready, all)
     }
 
     fn is_ready(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {

@@ -16,7 +16,7 @@ use kperf_sdk::report;
 use serde_json::{Value, json};
 
 /// Distributions of the benchmark, with kube-burner's names for their documents.
-const LATENCIES: [(&str, &str); 10] = [
+const LATENCIES: [(&str, &str); 11] = [
     ("pod_latency", "podLatencyQuantilesMeasurement"),
     ("vmi_latency", "vmiLatencyQuantilesMeasurement"),
     ("vmim_latency", "vmimLatencyQuantilesMeasurement"),
@@ -25,6 +25,7 @@ const LATENCIES: [(&str, &str); 10] = [
     ("dv_latency", "dvLatencyQuantilesMeasurement"),
     ("cudn_latency", "cudnLatencyQuantilesMeasurement"),
     ("node_latency", "nodeLatencyQuantilesMeasurement"),
+    ("netpol_latency", "netpolLatencyQuantilesMeasurement"),
     (OF_SERVICES, "svcLatencyQuantilesMeasurement"),
     ("vs_latency", "volumeSnapshotLatencyQuantilesMeasurement"),
 ];

@@ -99,15 +99,7 @@ impl Group {
         &self,
         mut each: impl FnMut(&Tracked) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
-        let mut offset = 0;
-        loop {
-            let page = self.tracker.objects(offset);
-            if page.is_empty() {
-                return Ok(());
-            }
-            offset += page.len() as u64;
-            page.iter().try_for_each(&mut each)?;
-        }
+        crate::tracked::objects(&self.tracker).try_for_each(|object| each(&object))
     }
 
     /// Number of objects that reached a milestone.
@@ -225,25 +217,15 @@ impl Group {
         else {
             return;
         };
-        let mut named = Vec::new();
-        let mut offset = 0;
-        loop {
-            let page = self.tracker.objects(offset);
-            if page.is_empty() || named.len() == MAX_NAMED {
-                break;
-            }
-            offset += page.len() as u64;
-            for object in page {
-                let at = |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
-                if at(running) || named.len() == MAX_NAMED {
-                    continue;
-                }
-                let last = (0..milestones.len()).rev().find(|&index| at(index));
-                let last = last.and_then(|index| milestones.get(index));
-                let last = last.map_or("nothing", |milestone| milestone.name.as_str());
-                named.push(format!("{} ({last})", object.name));
-            }
-        }
+        let describe = |object: Tracked| {
+            let at = |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
+            let last = (0..milestones.len()).rev().find(|&index| at(index));
+            let last = last.and_then(|index| milestones.get(index));
+            let last = last.map_or("nothing", |milestone| milestone.name.as_str());
+            (!at(running)).then(|| format!("{} ({last})", object.name))
+        };
+        let named = crate::tracked::objects(&self.tracker).filter_map(describe);
+        let named: Vec<String> = named.take(MAX_NAMED).collect();
         if !named.is_empty() {
             let mut message = format!("not running, and how far they came: {}", named.join(", "));
             if let Some(reason) = self.reason() {

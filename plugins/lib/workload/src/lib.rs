@@ -15,6 +15,7 @@ pub mod meanwhile;
 pub mod namespaces;
 pub mod paths;
 pub mod readiness;
+pub mod tracked;
 
 pub use calls::{NOW, reply, report_packed, running_pods};
 pub use changes::Pace;

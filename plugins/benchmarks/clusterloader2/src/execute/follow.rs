@@ -131,19 +131,9 @@ impl Followed {
 
     /// Calls `each` for every object, deleted ones included.
     pub(crate) fn for_each(&self, mut each: impl FnMut(&Tracked)) {
-        for tracker in &self.trackers {
-            let mut offset = 0;
-            loop {
-                let page = tracker.objects(offset);
-                if page.is_empty() {
-                    break;
-                }
-                offset += page.len() as u64;
-                page.iter()
-                    .filter(|object| self.includes(&object.namespace))
-                    .for_each(&mut each);
-            }
-        }
+        let objects = self.trackers.iter().flat_map(workload::tracked::objects);
+        let included = objects.filter(|object| self.includes(&object.namespace));
+        included.for_each(|object| each(&object));
     }
 
     /// Upper bound on the number of objects that reached a milestone: those outside the test's namespaces are counted,

@@ -3,6 +3,7 @@
 mod callers;
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::tracked::capture;
 
 use self::callers::Callers;
 use super::{MINUTE, Selector, times};
@@ -244,11 +245,6 @@ fn options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
         .capture("/spec/clusterIPs")
         .capture("/spec/ports/0")
         .capture("/status/loadBalancer/ingress")
-}
-
-fn capture(object: &Tracked, at: usize) -> Value {
-    let json = object.captures.get(at).map_or("", String::as_str);
-    serde_json::from_str(json).unwrap_or_default()
 }
 
 /// Hosts with the first port; `node` is the address for a NodePort.

@@ -6,7 +6,7 @@ use super::{Followed, Measured, limit::took_ns, machines::Machines};
 use crate::execute::Execution;
 
 /// Documents in one text of the report, which holds 4 MiB.
-const MOST_AT_ONCE: usize = 4000;
+pub(super) const MOST_AT_ONCE: usize = 4000;
 
 /// Fields that are read of each object, in this order.
 pub(super) const CAPTURES: [&str; 3] = [

@@ -53,14 +53,8 @@ impl Growth {
         let mut times_ns = Vec::new();
         for tracker in &self.0 {
             tracker.stop();
-            let mut offset = 0;
-            loop {
-                let page = tracker.objects(offset);
-                if page.is_empty() {
-                    break;
-                }
-                offset += page.len() as u64;
-                let pairs = page.iter().flat_map(|claim| claim.stamps.chunks_exact(2));
+            for claim in workload::tracked::objects(tracker) {
+                let pairs = claim.stamps.chunks_exact(2);
                 times_ns.extend(pairs.filter_map(|pair| match pair {
                     [asked, given] if asked.exact && given.exact => {
                         given.received_ns.checked_sub(asked.received_ns)

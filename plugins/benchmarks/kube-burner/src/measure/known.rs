@@ -2,7 +2,10 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use super::documents::{self, CAPTURES, Names};
+use super::{
+    documents::{self, CAPTURES, Names},
+    policies,
+};
 use crate::file::Job;
 
 const CREATED: &str = "/metadata/creationTimestamp";
@@ -349,6 +352,9 @@ pub(crate) const METRICS: [&str; 6] = ["P99", "P95", "P50", "Min", "Max", "Avg"]
 
 /// Conditions of a measurement; `None` if the measurement is not known.
 pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
+    if measurement == policies::NAME {
+        return Some(policies::CONDITIONS.to_vec());
+    }
     let known = MEASURES.iter().filter(|known| known.name == measurement);
     let conditions = known.flat_map(|known| known.conditions);
     let conditions: Vec<&str> = conditions.map(|(name, _)| *name).collect();

@@ -14,15 +14,8 @@ impl Machines {
     pub(super) fn of(trackers: &[Tracker]) -> Self {
         let mut machines = Self::default();
         for tracker in trackers {
-            let (mut more, mut offset) = (Self::default(), 0);
-            loop {
-                let page = tracker.objects(offset);
-                if page.is_empty() {
-                    break;
-                }
-                offset += page.len() as u64;
-                page.into_iter().for_each(|machine| more.add(machine));
-            }
+            let mut more = Self::default();
+            workload::tracked::objects(tracker).for_each(|machine| more.add(machine));
             for (place, created) in more.0 {
                 machines.0.entry(place).or_insert(created);
             }

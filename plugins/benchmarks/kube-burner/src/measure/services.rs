@@ -7,11 +7,16 @@ use std::{
 };
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{meanwhile, ms};
+use workload::{
+    meanwhile, ms,
+    tracked::{capture, objects},
+};
+
+use super::pod;
 
 const NAMESPACE: &str = "kube-burner-service-latency";
 const CHECKER: &str = "svc-checker";
-const CHECKER_TIMEOUT_NS: u64 = 300_000_000_000;
+const IMAGE: &str = "quay.io/kube-burner/fedora-nc:latest";
 /// A Service that is called so long after it got its endpoint has no time: it may have been ready meanwhile.
 const LATE_NS: u64 = 1_000_000_000;
 /// Arguments: seconds to try, then each `host/port`.
@@ -152,21 +157,6 @@ impl Calls {
     }
 }
 
-fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
-    let mut offset = 0;
-    let pages = std::iter::from_fn(move || {
-        let page = tracker.objects(offset);
-        offset += page.len() as u64;
-        (!page.is_empty()).then_some(page)
-    });
-    pages.flatten()
-}
-
-fn capture(object: &Tracked, at: usize) -> Value {
-    let json = object.captures.get(at).map_or("", String::as_str);
-    serde_json::from_str(json).unwrap_or_default()
-}
-
 /// `host/port` for each address and TCP port.
 fn targets(service: &Tracked, node: &str) -> Vec<String> {
     let list = |at| capture(service, at).as_array().cloned().unwrap_or_default();
@@ -193,32 +183,8 @@ fn call(timeout_s: u64, targets: Vec<String>) -> Result<cluster::Call, Failure> 
 
 /// Starts the pod that calls, which stays until the run ends. Returns the address of its node.
 fn start_checker() -> Result<String, Failure> {
-    cluster::create_namespace(NAMESPACE, &[])?;
-    let pod = json!({
-        "apiVersion": "v1",
-        "kind": "Pod",
-        "metadata": {"namespace": NAMESPACE, "name": CHECKER},
-        "spec": {
-            "terminationGracePeriodSeconds": 0,
-            "containers": [{
-                "name": CHECKER,
-                "image": "quay.io/kube-burner/fedora-nc:latest",
-                "command": ["sleep", "inf"],
-                "securityContext": {
-                    "allowPrivilegeEscalation": false,
-                    "capabilities": {"drop": ["ALL"]},
-                    "runAsNonRoot": true,
-                    "runAsUser": 1000,
-                    "seccompProfile": {"type": "RuntimeDefault"},
-                },
-            }],
-        },
-    });
-    cluster::apply(&pod.to_string())?;
-    let pods = workload::running_pods(NAMESPACE, 1, CHECKER_TIMEOUT_NS)?;
+    let pod = pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
     workload::reply(&call(0, Vec::new())?)?;
-    let node = pods
-        .first()
-        .and_then(|pod| pod["status"]["hostIP"].as_str());
+    let node = pod["status"]["hostIP"].as_str();
     Ok(node.unwrap_or_default().to_owned())
 }

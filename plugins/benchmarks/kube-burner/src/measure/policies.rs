@@ -1,0 +1,131 @@
+//! `netpolLatency`: from the creation of a NetworkPolicy until the pods that it allows can connect.
+//!
+//! The pods of an earlier job run kube-burner's `netpolvalidator`. Before the job, its `netpolproxy` tells each of them which
+//! addresses to try; afterwards it collects when each first answered.
+
+mod probes;
+mod proxy;
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::{label, tracked};
+
+use self::{
+    probes::{Policy, Probes},
+    proxy::Proxy,
+};
+use super::{Measured, documents, limit};
+use crate::{
+    execute::{Execution, Work},
+    file::{Threshold, text},
+};
+
+pub(super) const NAME: &str = "netpolLatency";
+/// The times until the last, and the first, of a policy's connections is open.
+pub(super) const CONDITIONS: [&str; 2] = ["Ready", "MinReady"];
+const SKIP_LABEL: &str = "kube-burner.io/skip-networkpolicy-latency";
+
+pub(super) struct Policies {
+    tracker: Tracker,
+    probes: Probes,
+    proxy: Proxy,
+    thresholds: Vec<Threshold>,
+}
+
+impl Policies {
+    /// `None` if the job creates no policies, or is to be skipped.
+    pub(super) fn start(
+        execution: &Execution<'_>,
+        work: Work<'_>,
+        thresholds: &[Threshold],
+    ) -> Result<Option<Self>, Failure> {
+        let skip = work.job.namespace_labels.get(SKIP_LABEL);
+        if work.job.job_type != "create" || skip.is_some_and(|value| text(value) == "true") {
+            return Ok(None);
+        }
+        let Some(probes) = Probes::of(work, execution.run_id)? else {
+            return Ok(None);
+        };
+        let proxy = Proxy::start(&probes.plan())?;
+        let kind = Kind::new("networking.k8s.io/v1", "NetworkPolicy");
+        let within = Scope::everywhere().labels(&execution.measured_objects);
+        let options = TrackerOptions::new(format!("{NAME} of {}", work.job.name), kind, within);
+        let created = Milestone::new("created").api_time("/metadata/creationTimestamp");
+        Ok(Some(Self {
+            tracker: Tracker::start(&options.milestone(created))?,
+            probes,
+            proxy,
+            thresholds: thresholds.to_vec(),
+        }))
+    }
+
+    pub(super) fn has_limits(&self) -> bool {
+        !self.thresholds.is_empty()
+    }
+
+    /// Reports the times. Returns sentences about limits that were not kept.
+    pub(super) fn finish(
+        self,
+        execution: &Execution<'_>,
+        measured: &Measured,
+    ) -> Result<Vec<String>, Failure> {
+        let opened = self.proxy.finish()?;
+        let mut created = BTreeMap::<Policy, u64>::new();
+        for policy in tracked::objects(&self.tracker) {
+            let created_ns = policy.stamps.first().map_or(0, |at| at.api_unix_us * 1000);
+            // A connection opens once, so a policy that churn created anew counts from its first creation.
+            let key = (policy.namespace, policy.name);
+            created.entry(key).or_insert(created_ns);
+        }
+        let (mut last_ns, mut first_ns, mut described) = (Vec::new(), Vec::new(), Vec::new());
+        for (policy, pairs) in &self.probes.by_policy {
+            let Some(&created_ns) = created.get(policy) else {
+                continue;
+            };
+            let open_ns = pairs.iter().filter_map(|pair| opened.get(pair));
+            let times_ns: Vec<u64> = open_ns.map(|ns| ns.saturating_sub(created_ns)).collect();
+            let (Some(&first), Some(&last)) = (times_ns.iter().min(), times_ns.iter().max()) else {
+                continue;
+            };
+            first_ns.push(first);
+            if times_ns.len() == pairs.len() {
+                last_ns.push(last);
+                described.push(json!({
+                    "metricName": "netpolLatencyMeasurement",
+                    "uuid": execution.run_id,
+                    "jobName": measured.job,
+                    "timestamp": rfc3339::text(created_ns.into()),
+                    "namespace": policy.0,
+                    "netpol": policy.1,
+                    "minReady": first / 1_000_000,
+                    "ready": last / 1_000_000,
+                }));
+            }
+        }
+        if execution.source.report_objects {
+            for some in described.chunks(documents::MOST_AT_ONCE) {
+                let text = json!(some).to_string();
+                run::report_document("netpolLatencyMeasurement", &measured.labels(), &text);
+            }
+        }
+        let all = self.probes.by_policy.len();
+        if let missing @ 1.. = all - last_ns.len() {
+            let message = format!(
+                "{NAME}: {missing} of {all} policies had connections that were not open at the end of the job; give it a longer jobPause"
+            );
+            run::report_finding("warning", "not-measured", &message);
+        }
+        let mut missed = Vec::new();
+        for (condition, times_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {
+            let mut labels = measured.labels();
+            labels.push(label("condition", condition));
+            run::report_distribution("netpol_latency", &labels, &times_ns);
+            let latency = limit::latency(&times_ns, all as u64);
+            let own = self.thresholds.iter();
+            let own = own.filter(|one| one.condition_type == condition);
+            missed.extend(own.filter_map(|one| limit::judge(NAME, one, &latency, &times_ns)));
+        }
+        Ok(missed)
+    }
+}

@@ -1,0 +1,20 @@
+//! Reads what a tracker has kept of its objects.
+
+use kperf_sdk::benchmark::prelude::*;
+
+/// All objects, deleted ones included, in the order in which they were first seen.
+pub fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
+    let mut offset = 0;
+    let pages = std::iter::from_fn(move || {
+        let page = tracker.objects(offset);
+        offset += page.len() as u64;
+        (!page.is_empty()).then_some(page)
+    });
+    pages.flatten()
+}
+
+/// The value of a captured field; null if the object has none.
+pub fn capture(object: &Tracked, at: usize) -> Value {
+    let json = object.captures.get(at).map_or("", String::as_str);
+    serde_json::from_str(json).unwrap_or_default()
+}
