@@ -70,6 +70,9 @@ struct What {
     /// Make the kinds of KubeVirt; kwok plays virtual machine instances.
     #[arg(long)]
     kubevirt: bool,
+    /// Run the commands of `kubectl exec` in virtual pods on this machine.
+    #[arg(long)]
+    commands: bool,
     /// Start etcd and kube-apiserver alone.
     #[arg(long)]
     api_server_only: bool,
@@ -81,6 +84,11 @@ impl What {
             Options::api_server()
         } else {
             Options::full()
+        };
+        let options = if self.commands {
+            options.commands()
+        } else {
+            options
         };
         let options = if self.kubevirt {
             options.kubevirt()
