@@ -333,7 +333,8 @@ impl Feed {
 
     /// True if a ready request has no arrival time. Of a source that reacts to outcomes, one more time is needed to see a burst come.
     pub(crate) fn needs_times(&self, replay: &Replay) -> bool {
-        replay.len() < (self.ready.len() + usize::from(self.wants_outcomes)).max(1)
+        let looks_ahead = self.wants_outcomes && self.can_give();
+        replay.len() < (self.ready.len() + usize::from(looks_ahead)).max(1)
     }
 
     /// Adds the source's next arrival times to `replay`. False if it has none now.

@@ -85,7 +85,7 @@ impl Phase {
         }
     }
 
-    /// Fetches as many arrival times as there are requests ready, if the source provides them.
+    /// Fetches the arrival times of the requests that are ready, if the source provides them.
     pub(in crate::shard) fn reschedule(&mut self) -> Result<(), SourceError> {
         let Some(replay) = self.dispatch.replay_mut() else {
             return Ok(());
