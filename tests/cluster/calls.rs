@@ -4,7 +4,7 @@ use std::{
     fs,
     io::{BufRead as _, BufReader, Write as _},
     net::TcpListener,
-    sync::{LazyLock, mpsc},
+    sync::{Arc, LazyLock, Mutex, mpsc},
     thread,
     time::{Duration, SystemTime},
 };
@@ -168,7 +168,7 @@ fn clusterloader2_waits_until_services_answer_and_keeps_the_metrics_of_the_serve
 }
 
 /// Stands in for kube-burner's `netpolproxy`: all planned connections are open at `opened`, but those of the policy `stuck`.
-fn serve_proxy(opened: String) -> mpsc::Receiver<Value> {
+fn serve_proxy(opened: Arc<Mutex<SystemTime>>) -> mpsc::Receiver<Value> {
     let listener = TcpListener::bind("127.0.0.1:9002").unwrap();
     let (sender, plans) = mpsc::channel();
     thread::spawn(move || {
@@ -180,6 +180,8 @@ fn serve_proxy(opened: String) -> mpsc::Receiver<Value> {
             if head.starts_with("POST /initiate") {
                 let mut values = serde_json::Deserializer::from_reader(reader).into_iter();
                 let plan: Value = values.next().unwrap().unwrap();
+                let opened = humantime::format_rfc3339(*opened.lock().unwrap()).to_string();
+                results = json!({});
                 for (client, entries) in plan.as_object().unwrap() {
                     let entries = entries.as_array().unwrap().iter();
                     let open = entries.filter(|entry| entry["netpol"] != "stuck");
@@ -204,8 +206,8 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
         return;
     }
     let kperf = kperf!();
-    let in_an_hour = SystemTime::now() + Duration::from_secs(3600);
-    let plans = serve_proxy(humantime::format_rfc3339(in_an_hour).to_string());
+    let opened = Arc::new(Mutex::new(SystemTime::now() + Duration::from_secs(3600)));
+    let plans = serve_proxy(Arc::clone(&opened));
     kperf.write(
         "pod.yml",
         "{apiVersion: v1, kind: Pod, metadata: {name: 'p-{{.Replica}}', labels: {num: '{{.Replica}}'}}, \
@@ -233,7 +235,7 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
             "objects": [{"objectTemplate": format!("{name}.yml"), "replicas": replicas}]})
     };
     let limit =
-        |metric: &str| json!({"conditionType": "Ready", "metric": metric, "threshold": "1h"});
+        |metric: &str| json!({"conditionType": "Ready", "metric": metric, "threshold": "2h"});
     let measured = json!({"name": "netpolLatency", "thresholds": [limit("P50"), limit("Max")]});
     let file = json!({"global": {"measurements": [measured]}, "jobs": [job("pod", 9), job("policies", 1)]});
     kperf.write("jobs.yml", &file.to_string());
@@ -255,11 +257,26 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
     assert!(lacking.contains("2 of 6 policies"), "{lacking}");
     let missed = finding(&report, "threshold-exceeded").unwrap();
     assert!(missed.contains("Max of Ready is not known"), "{missed}");
+    assert_eq!(distribution(&report, "netpol_latency")["missing"], 2);
     let quantiles = kperf.json("out/netpolLatencyQuantilesMeasurement-policies.json");
     let median_ms = quantiles[0]["P50"].as_u64().unwrap();
     assert!((3_000_000..3_610_000).contains(&median_ms), "{quantiles}");
     let documents = kperf.json("out/netpolLatencyMeasurement-policies.json");
     assert_eq!(documents.as_array().unwrap().len(), 4);
+
+    // In a network that enforces no policies, all connections are open beforehand.
+    *opened.lock().unwrap() = SystemTime::now() - Duration::from_secs(60);
+    let jobs = file.to_string().replace("policed", "open");
+    kperf.write("jobs.yml", &jobs);
+    let policies = policies.join("---\n").replace("policed", "open");
+    kperf.write("policies.yml", &policies);
+    let _ = kperf.run(&[&run[..], &outputs].concat()).expect(3);
+    let report = kperf.json("r.json");
+    let lacking = finding(&report, "not-measured").unwrap();
+    assert!(
+        lacking.contains("30 of 30 connections were open before"),
+        "{lacking}"
+    );
 }
 
 #[test]
@@ -276,12 +293,22 @@ fn clusterloader2_takes_a_node_out_of_load_balancers_until_they_have_followed() 
     };
     let bundle = json!([{"basename": "web", "objectTemplatePath": "service.yaml"}]);
     let phase = json!({"namespaceRange": {"min": 1, "max": 1}, "replicasPerNamespace": 2, "tuningSet": "q", "objectBundle": bundle});
-    let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "synced"},
+    let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "synced", "enableExistingNamespaces": true},
         "steps": [{"phases": [phase]}, call("measure"), call("gather")], "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}]});
     kperf.write("config.yaml", &format!("{config:#}"));
+    // A cloud's controller writes these events. That of an earlier update is there already, and only its count rises.
+    let client = PLANE.client().unwrap();
+    let updated = |name: &str| {
+        let event = json!({"metadata": {"name": name}, "reason": "UpdatedLoadBalancer", "count": 1,
+            "involvedObject": {"kind": "Service", "namespace": "synced-1", "name": name}});
+        let answer = client.post("/api/v1/namespaces/synced-1/events", &event);
+        answer.unwrap().success().unwrap();
+    };
+    let namespace = json!({"metadata": {"name": "synced-1"}});
+    client.post("/api/v1/namespaces", &namespace).unwrap();
+    updated("web-0");
     let run = ["run", "config.yaml", "--output=json=r.json"];
     let mut running = kperf.start(&[&run[..], &["--kubeconfig", &admin(&PLANE)]].concat());
-    let client = PLANE.client().unwrap();
     let excluded = || {
         let path =
             "/api/v1/nodes?labelSelector=node.kubernetes.io/exclude-from-external-load-balancers";
@@ -292,13 +319,12 @@ fn clusterloader2_takes_a_node_out_of_load_balancers_until_they_have_followed() 
         1 => Ok(()),
         count => Err(format!("{count} are")),
     });
-    // A cloud's controller would write these.
-    for name in ["web-0", "web-1"] {
-        let event = json!({"metadata": {"name": name}, "reason": "UpdatedLoadBalancer",
-            "involvedObject": {"kind": "Service", "namespace": "synced-1", "name": name}});
-        let answer = client.post("/api/v1/namespaces/synced-1/events", &event);
-        answer.unwrap().success().unwrap();
-    }
+    updated("web-1");
+    let again = client.merge(
+        "/api/v1/namespaces/synced-1/events/web-0",
+        &json!({"count": 2}),
+    );
+    again.unwrap().success().unwrap();
     let _ = running.end().expect(0);
     assert_eq!(excluded(), 0);
     let report = kperf.json("r.json");

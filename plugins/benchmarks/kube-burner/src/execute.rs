@@ -1,6 +1,6 @@
 //! Runs one job after another. Problems in one job do not keep the next from running.
 
-use std::collections::BTreeSet;
+use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::{benchmark::prelude::*, random::Random};
 use workload::{Problems, ms};
@@ -46,6 +46,8 @@ pub(crate) struct Execution<'a> {
     namespace_limiter: Limiter,
     /// When churn of the present job began and ended.
     pub(crate) churn_ns: Option<(u64, u64)>,
+    /// True once pods have been told which connections to try for `netpolLatency`.
+    pub(crate) has_probed: Cell<bool>,
     hooks: Hooks,
     /// Warnings that need not be repeated for each iteration.
     told: BTreeSet<String>,
@@ -85,6 +87,7 @@ pub(crate) fn run(
         limiter: Limiter::of(&none),
         namespace_limiter: Limiter::of(&none),
         churn_ns: None,
+        has_probed: Cell::new(false),
         hooks: Hooks::default(),
         told: BTreeSet::new(),
         measured: None,

@@ -225,7 +225,7 @@ impl Measured {
                 ));
             }
             if name == policies::NAME {
-                match Policies::start(execution, work, &thresholds) {
+                match Policies::start(execution, work, step, &thresholds) {
                     Ok(started) => policies = started,
                     Err(why) => unjudged.extend(give_up(&name, !thresholds.is_empty(), why)?),
                 }
@@ -361,7 +361,8 @@ impl Measured {
                 services.filter(|_| (measure.name, *name) == (SERVICES, "Ready"))
             {
                 let (times_ns, all) = services.finish()?;
-                run::report_distribution(measure.distribution, &labels, &times_ns);
+                let missing = all as usize - times_ns.len();
+                workload::report_times(measure.distribution, &labels, &times_ns, missing);
                 let latency = limit::latency(&times_ns, all);
                 missed.extend(
                     own.iter()

@@ -40,7 +40,8 @@ const CONFIG: &str = "jobConfig";
 const STEP: &str = "incrementalLoadUUID";
 
 /// Metrics of the benchmark itself, which no profile of the user names.
-const OWN: [&str; 12] = [
+const OWN: [&str; 13] = [
+    "objects_without_times",
     "job_start",
     "job_elapsed",
     "job_problems",

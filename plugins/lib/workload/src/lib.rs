@@ -72,6 +72,15 @@ pub fn catch_up<'t>(
     Ok(())
 }
 
+/// Reports times, preceded by the number of objects without one, which the host counts as missing.
+pub fn report_times(name: &str, labels: &[Label], times_ns: &[u64], missing: usize) {
+    if missing > 0 {
+        let labels = [labels, &[label("transition", name)]].concat();
+        run::report_metric("objects_without_times", missing as f64, "objects", &labels);
+    }
+    run::report_distribution(name, labels, times_ns);
+}
+
 /// Maximum number of variables that a message names.
 const MAX_TOLD: usize = 12;
 

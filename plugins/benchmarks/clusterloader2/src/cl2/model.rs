@@ -179,7 +179,7 @@ impl NamespaceConfig {
         };
         if fields.boolean("deleteAutomanagedNamespaces")? == Some(false) {
             notes.push(
-                "namespace.deleteAutomanagedNamespaces: false is not done: the host deletes what the run created"
+                "namespace.deleteAutomanagedNamespaces: false needs --keep: without it, the host deletes what the run created"
                     .to_owned(),
             );
         }

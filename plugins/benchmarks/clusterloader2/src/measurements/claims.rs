@@ -8,7 +8,7 @@ use super::{
     MINUTE, Selector,
     limits::Thresholds,
     pod_startup::moments::Latencies,
-    times::{between, exact, report},
+    times::{between, exact},
 };
 use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, Trouble};
@@ -98,7 +98,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     let labels = execution.labels_of("ResourceClaimAllocationLatency", identifier);
     let allocation = between(&stamps, 1, 2);
     let missing = stamps.len() - allocation.len();
-    report("claim_allocation", &labels, &allocation, missing);
+    workload::report_times("claim_allocation", &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
             "{identifier}: {missing} of {} claims lack a moment, or the news of their creation and allocation came at once; \
@@ -109,7 +109,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     }
     let after_pod = between(&stamps, 0, 1);
     let without_pod = of_pods - after_pod.len();
-    report(
+    workload::report_times(
         "pod_create_to_claim_create",
         &labels,
         &after_pod,

@@ -111,7 +111,7 @@ async fn gather(
             true => times::by_api(&stamps, from, to),
             false => times::between(&stamps, from, to),
         };
-        times::report(name, &labels, &times, stamps.len() - times.len());
+        workload::report_times(name, &labels, &times, stamps.len() - times.len());
     }
     Ok(())
 }

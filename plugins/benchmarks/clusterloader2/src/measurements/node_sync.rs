@@ -49,7 +49,7 @@ impl Task {
         let known: Vec<u64> = synced.values().flatten().copied().collect();
         let labels = execution.labels_of("LoadBalancerNodeSyncLatency", identifier);
         let missing = synced.len() - known.len();
-        times::report("nodesync_start_to_complete", &labels, &known, missing);
+        workload::report_times("nodesync_start_to_complete", &labels, &known, missing);
         Ok(())
     }
 }
@@ -60,45 +60,86 @@ async fn measure(
     execution: &mut Execution<'_>,
 ) -> Result<(), Trouble> {
     let mut waiting = load_balancers(selector)?;
-    let scope = Scope::namespace(&selector.namespace).fields("reason=UpdatedLoadBalancer");
-    let events = TrackerOptions::new("updated load balancers", Kind::new("v1", "Event"), scope);
-    let events = events.milestone(Milestone::new("seen"));
-    let events = Tracker::start(&events.capture("/involvedObject"))?;
-    let before = usize::try_from(events.counts().seen).unwrap_or(usize::MAX);
+    execution.started.node_sync.keep(Synced::new());
+    if waiting.is_empty() {
+        let message =
+            "LoadBalancerNodeSyncLatency: there is no load balancer, so nothing is measured";
+        run::report_finding("warning", "no-load-balancers", message);
+        return Ok(());
+    }
+    let updates = Updates::follow(&selector.namespace)?;
     let node = candidate()?;
+    let undo = format!("kubectl label node {node} {EXCLUDED}-");
+    // Said beforehand, as a run that is killed says nothing more.
+    let message = format!(
+        "node {node} is taken out of all load balancers; if the run is ended meanwhile, use `{undo}`"
+    );
+    run::report_finding("warning", "node-excluded", &message);
     let (all, mut synced) = (waiting.len() as u64, Synced::new());
     let begin_ns = run::now_ns();
-    let measured = async {
-        label(&node, Some("true"))?;
-        let look = |_| {
-            for event in objects(&events).skip(before) {
-                let of = capture(&event, 0);
-                let text = |key: &str| of[key].as_str().unwrap_or_default().to_owned();
-                if let Some((key, _)) = waiting.remove_entry(&(text("namespace"), text("name"))) {
-                    let seen_ns = event.stamps.first().map_or(0, times::exact);
-                    synced.insert(key, seen_ns.checked_sub(begin_ns));
+    let measured = match label(&node, Some("true")) {
+        Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
+            return Err(failure.into());
+        }
+        Err(failure) => Err(failure.into()),
+        Ok(()) => {
+            let look = |_| {
+                for (service, seen_ns) in updates.since_the_start() {
+                    if waiting.remove(&service).is_some() {
+                        synced.insert(service, seen_ns.checked_sub(begin_ns));
+                    }
                 }
-            }
-            let names = waiting
-                .keys()
-                .map(|(space, name)| format!("{space}/{name}"));
-            let names: Vec<String> = names.collect();
-            Ok(Left::of(&names, all, "load balancers were not updated"))
-        };
-        execution.wait(timeout_ns, look).await
+                let names = waiting
+                    .keys()
+                    .map(|(space, name)| format!("{space}/{name}"));
+                let names: Vec<String> = names.collect();
+                Ok(Left::of(&names, all, "load balancers were not updated"))
+            };
+            execution.wait(timeout_ns, look).await
+        }
     };
-    let measured = measured.await;
     synced.extend(waiting);
     execution.started.node_sync.keep(synced);
     if let Err(failure) = label(&node, None) {
-        let message = format!(
-            "node {node} may still be left out of load balancers ({}): kubectl label node {node} {EXCLUDED}-",
-            failure.message
-        );
+        let why = &failure.message;
+        let message =
+            format!("node {node} may still be left out of load balancers ({why}): use `{undo}`");
         run::report_finding("error", "left-behind", &message);
         return measured.and(Err(failure.into()));
     }
     measured
+}
+
+/// The events by which a cloud's controller says that a load balancer has followed the nodes.
+struct Updates {
+    events: Tracker,
+    /// Of the events that were there before. An event that recurs is not created anew: its count rises.
+    counts: Vec<Value>,
+}
+
+impl Updates {
+    fn follow(namespace: &str) -> Result<Self, Failure> {
+        let scope = Scope::namespace(namespace).fields("reason=UpdatedLoadBalancer");
+        let events = TrackerOptions::new("updated load balancers", Kind::new("v1", "Event"), scope);
+        let events = events.milestone(Milestone::new("seen"));
+        let events = Tracker::start(&events.capture("/involvedObject").capture("/count"))?;
+        let counts = objects(&events).map(|event| capture(&event, 1)).collect();
+        Ok(Self { events, counts })
+    }
+
+    /// Namespace and name of each updated Service, with the time; 0 if that is unknown.
+    fn since_the_start(&self) -> impl Iterator<Item = ((String, String), u64)> {
+        objects(&self.events).enumerate().filter_map(|(at, event)| {
+            let seen_ns = match self.counts.get(at) {
+                None => event.stamps.first().map_or(0, times::exact),
+                Some(count) if *count != capture(&event, 1) => run::now_ns(),
+                Some(_) => return None,
+            };
+            let service = capture(&event, 0);
+            let text = |key: &str| service[key].as_str().unwrap_or_default().to_owned();
+            Some(((text("namespace"), text("name")), seen_ns))
+        })
+    }
 }
 
 fn load_balancers(selector: &Selector) -> Result<Synced, Failure> {

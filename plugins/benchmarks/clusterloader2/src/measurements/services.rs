@@ -224,7 +224,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
             // Objects that never reached the first moment lack no time: those that are never deleted, for example.
             let begun = all.iter().filter(|stamps| is_reached(stamps, from)).count();
             let missing = begun - times.len();
-            times::report(&format!("{name}_{service_type}"), &labels, &times, missing);
+            workload::report_times(&format!("{name}_{service_type}"), &labels, &times, missing);
         }
     }
     if !is_any {

@@ -1,7 +1,6 @@
 //! Times between two moments of objects.
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::label;
 
 /// Times of objects that have both moments. If both were received at once, the time between them is unknown.
 pub(super) fn between(stamps: &[Vec<u64>], from: usize, to: usize) -> Vec<u64> {
@@ -19,15 +18,6 @@ fn both(stamps: &[Vec<u64>], from: usize, to: usize) -> impl Iterator<Item = (u6
     let moment = |stamps: &[u64], at: usize| stamps.get(at).copied().filter(|ns| *ns > 0);
     let all = stamps.iter();
     all.filter_map(move |stamps| Some((moment(stamps, from)?, moment(stamps, to)?)))
-}
-
-/// Reports times, preceded by the number of objects without one, which the host counts as missing.
-pub(super) fn report(name: &str, labels: &[Label], times: &[u64], missing: usize) {
-    if missing > 0 {
-        let labels = [labels, &[label("transition", name)]].concat();
-        run::report_metric("objects_without_times", missing as f64, "objects", &labels);
-    }
-    run::report_distribution(name, labels, times);
 }
 
 /// When the event of a stamp was received; 0 if the watch had been interrupted, as it then says nothing about the

@@ -18,6 +18,8 @@ pub(super) fn start(
         "metadata": {"namespace": namespace, "name": name},
         "spec": {
             "terminationGracePeriodSeconds": 0,
+            // A proxy that has started again has lost its plan, and would be waited for in vain.
+            "restartPolicy": "Never",
             "containers": [{
                 "name": name,
                 "image": image,

@@ -12,7 +12,7 @@ use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked};
 
 use self::{
-    probes::{Policy, Probes},
+    probes::{Pair, Policy, Probes},
     proxy::Proxy,
 };
 use super::{Measured, documents, limit};
@@ -38,15 +38,33 @@ impl Policies {
     pub(super) fn start(
         execution: &Execution<'_>,
         work: Work<'_>,
+        step: Option<u64>,
         thresholds: &[Threshold],
     ) -> Result<Option<Self>, Failure> {
-        let skip = work.job.namespace_labels.get(SKIP_LABEL);
-        if work.job.job_type != "create" || skip.is_some_and(|value| text(value) == "true") {
-            return Ok(None);
-        }
-        let Some(probes) = Probes::of(work, execution.run_id)? else {
+        let job = work.job;
+        let skip = job.namespace_labels.get(SKIP_LABEL);
+        let probes = if job.job_type == "create" && skip.is_none_or(|value| text(value) != "true") {
+            Probes::of(work, execution.run_id, step.unwrap_or(job.job_iterations))?
+        } else {
+            None
+        };
+        let Some(probes) = probes else {
+            if job.metrics_aggregate {
+                let message = format!(
+                    "job {} has metricsAggregate, so that the policies of the next job are not looked at",
+                    job.name
+                );
+                return Err(Failure::new("invalid", message));
+            }
             return Ok(None);
         };
+        if execution.has_probed.replace(true) {
+            let message = format!(
+                "kube-burner's proxy and pods serve one job of a run, and {} is the second",
+                job.name
+            );
+            return Err(Failure::new("invalid", message));
+        }
         let proxy = Proxy::start(&probes.plan())?;
         let kind = Kind::new("networking.k8s.io/v1", "NetworkPolicy");
         let within = Scope::everywhere().labels(&execution.measured_objects);
@@ -70,7 +88,7 @@ impl Policies {
         execution: &Execution<'_>,
         measured: &Measured,
     ) -> Result<Vec<String>, Failure> {
-        let opened = self.proxy.finish()?;
+        let opened = self.probes.opened(&self.proxy.finish()?)?;
         let mut created = BTreeMap::<Policy, u64>::new();
         for policy in tracked::objects(&self.tracker) {
             let created_ns = policy.stamps.first().map_or(0, |at| at.api_unix_us * 1000);
@@ -78,6 +96,7 @@ impl Policies {
             let key = (policy.namespace, policy.name);
             created.entry(key).or_insert(created_ns);
         }
+        check_enforced(&self.probes, &created, &opened)?;
         let (mut last_ns, mut first_ns, mut described) = (Vec::new(), Vec::new(), Vec::new());
         for (policy, pairs) in &self.probes.by_policy {
             let Some(&created_ns) = created.get(policy) else {
@@ -120,7 +139,7 @@ impl Policies {
         for (condition, times_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {
             let mut labels = measured.labels();
             labels.push(label("condition", condition));
-            run::report_distribution("netpol_latency", &labels, &times_ns);
+            workload::report_times("netpol_latency", &labels, &times_ns, all - times_ns.len());
             let latency = limit::latency(&times_ns, all as u64);
             let own = self.thresholds.iter();
             let own = own.filter(|one| one.condition_type == condition);
@@ -128,4 +147,34 @@ impl Policies {
         }
         Ok(missed)
     }
+}
+
+/// Warns of connections that were open before any policy allowed them, and fails if all were.
+fn check_enforced(
+    probes: &Probes,
+    created: &BTreeMap<Policy, u64>,
+    opened: &BTreeMap<Pair, u64>,
+) -> Result<(), Failure> {
+    let mut early = opened.clone();
+    for (policy, pairs) in &probes.by_policy {
+        let is_after = |pair: &&Pair| {
+            created
+                .get(policy)
+                .is_some_and(|ns| Some(ns) <= opened.get(pair))
+        };
+        for pair in pairs.iter().filter(is_after) {
+            early.remove(pair);
+        }
+    }
+    let message = format!(
+        "{} of {} connections were open before their policies: the network enforces none, no policy denies the rest, or the clocks of nodes are behind",
+        early.len(),
+        opened.len()
+    );
+    match early.len() {
+        0 => {}
+        all if all == opened.len() => return Err(Failure::new("invalid", message)),
+        _ => run::report_finding("warning", "not-enforced", &format!("{NAME}: {message}")),
+    }
+    Ok(())
 }

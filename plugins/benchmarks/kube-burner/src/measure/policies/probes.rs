@@ -3,30 +3,56 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
+use serde::Serialize;
 
 use crate::{execute::Work, file::text, namespaces};
 
 /// The only port on which kube-burner's pods listen.
 const PORT: u16 = 8080;
+/// The results of more connections do not fit into the memory of a plugin.
+const MAX_PAIRS: usize = 500_000;
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
 /// Namespace and name.
 pub(super) type Policy = (String, String);
-/// Addresses of a client and of a server.
-pub(super) type Pair = (String, String);
+/// A client and a server, by the numbers of their addresses.
+pub(super) type Pair = (usize, usize);
 
 #[derive(Default)]
 pub(super) struct Probes {
-    pub(super) by_policy: BTreeMap<Policy, BTreeSet<Pair>>,
     /// In the order of creation: clients wait for their first policies before they try the others.
-    order: Vec<Policy>,
-    /// Addresses of pods, by namespace and selector.
-    pods: BTreeMap<(String, String), Vec<String>>,
+    pub(super) by_policy: Vec<(Policy, Vec<Pair>)>,
+    /// For each client, the servers that each policy is the first to allow.
+    planned: BTreeMap<usize, Vec<(usize, Vec<usize>)>>,
+    pairs: BTreeSet<Pair>,
+    addresses: Vec<String>,
+    numbers: BTreeMap<String, usize>,
+    /// Pods by namespace and selector.
+    pods: BTreeMap<(String, String), Vec<usize>>,
+}
+
+/// An entry of the proxy's plan.
+#[derive(Serialize)]
+struct Connections<'a> {
+    addresses: Vec<&'a str>,
+    ports: [u16; 1],
+    netpol: &'a str,
+}
+
+/// An entry of the proxy's results.
+#[derive(Deserialize)]
+struct Opened<'a> {
+    address: &'a str,
+    timestamp: &'a str,
 }
 
 impl Probes {
     /// Renders the job's policies, and looks up the pods that they select. `None` if the job has no policies.
-    pub(super) fn of(work: Work<'_>, run_id: &str) -> Result<Option<Self>, Failure> {
+    pub(super) fn of(
+        work: Work<'_>,
+        run_id: &str,
+        iterations: u64,
+    ) -> Result<Option<Self>, Failure> {
         let is_policy = |object: &Value| object["kind"] == "NetworkPolicy";
         let mut sources = Vec::new();
         for (object, template) in work.job.objects.iter().zip(work.templates) {
@@ -40,8 +66,8 @@ impl Probes {
             return Ok(None);
         }
         let mut probes = Self::default();
-        for iteration in 0..work.job.job_iterations {
-            run::progress("read network policies", iteration, work.job.job_iterations);
+        for iteration in 0..iterations {
+            run::progress("read network policies", iteration, iterations);
             let of_job = namespaces::name_of(work, iteration);
             for (object, template) in sources.iter().filter(|(one, _)| one.is_of(iteration)) {
                 for replica in 1..=object.replicas {
@@ -54,7 +80,7 @@ impl Probes {
                 }
             }
         }
-        if probes.order.is_empty() {
+        if probes.by_policy.is_empty() {
             let message = format!(
                 "no policy lets a pod reach TCP port {PORT} of another: an earlier job has to create the pods"
             );
@@ -64,7 +90,7 @@ impl Probes {
     }
 
     fn add(&mut self, namespace: &str, policy: &Value) -> Result<(), Failure> {
-        let servers = self.addresses(namespace, &policy["spec"]["podSelector"])?;
+        let servers = self.select(namespace, &policy["spec"]["podSelector"])?;
         let is_probed =
             |port: &Value| port["port"] == PORT && port.get("protocol").is_none_or(|p| p == "TCP");
         let rules = items(&policy["spec"]["ingress"]);
@@ -72,51 +98,85 @@ impl Probes {
         let mut pairs = BTreeSet::new();
         for peer in rules.flat_map(|rule| items(&rule["from"])) {
             for from in namespaces_of(peer, namespace) {
-                for client in self.addresses(&from, &peer["podSelector"])? {
+                for client in self.select(&from, &peer["podSelector"])? {
                     let others = servers.iter().filter(|server| **server != client);
-                    pairs.extend(others.map(|server| (client.clone(), server.clone())));
+                    pairs.extend(others.map(|server| (client, *server)));
                 }
             }
         }
-        if !pairs.is_empty() {
-            let key = (namespace.to_owned(), text(&policy["metadata"]["name"]));
-            self.order.push(key.clone());
-            self.by_policy.insert(key, pairs);
+        if pairs.is_empty() {
+            return Ok(());
         }
+        let number = self.by_policy.len();
+        for &(client, server) in pairs.iter().filter(|pair| self.pairs.insert(**pair)) {
+            let entries = self.planned.entry(client).or_default();
+            match entries.last_mut() {
+                Some((policy, servers)) if *policy == number => servers.push(server),
+                _ => entries.push((number, vec![server])),
+            }
+        }
+        if self.pairs.len() > MAX_PAIRS {
+            let message = format!("the policies allow more than {MAX_PAIRS} connections");
+            return Err(Failure::new("too-large", message));
+        }
+        let key = (namespace.to_owned(), text(&policy["metadata"]["name"]));
+        self.by_policy.push((key, pairs.into_iter().collect()));
         Ok(())
     }
 
-    fn addresses(&mut self, namespace: &str, selector: &Value) -> Result<Vec<String>, Failure> {
+    /// Numbers of the addresses of some pods.
+    fn select(&mut self, namespace: &str, selector: &Value) -> Result<Vec<usize>, Failure> {
         let key = (namespace.to_owned(), as_text(selector));
         if let Some(known) = self.pods.get(&key) {
             return Ok(known.clone());
         }
         let within = Scope::namespace(namespace).labels(&key.1);
-        let pods = cluster::list(&Kind::new("v1", "Pod"), &within)?;
-        let address = |pod: &String| {
-            let pod: Value = serde_json::from_str(pod).ok()?;
-            pod["status"]["podIP"].as_str().map(str::to_owned)
-        };
-        let addresses: Vec<String> = pods.iter().filter_map(address).collect();
-        self.pods.insert(key, addresses.clone());
-        Ok(addresses)
+        let mut numbers = Vec::new();
+        for pod in cluster::list(&Kind::new("v1", "Pod"), &within)? {
+            let pod: Value = serde_json::from_str(&pod).unwrap_or_default();
+            if let Some(address) = pod["status"]["podIP"].as_str() {
+                numbers.push(*self.numbers.entry(address.to_owned()).or_insert_with(|| {
+                    self.addresses.push(address.to_owned());
+                    self.addresses.len() - 1
+                }));
+            }
+        }
+        self.pods.insert(key, numbers.clone());
+        Ok(numbers)
     }
 
     /// The servers of each client, as JSON for the proxy. A pair that several policies allow is tried once.
     pub(super) fn plan(&self) -> String {
-        let (mut plan, mut planned) = (BTreeMap::<&str, Vec<Value>>::new(), BTreeSet::new());
-        for policy in &self.order {
-            let mut servers = BTreeMap::<&str, Vec<&str>>::new();
-            let pairs = self.by_policy.get(policy).into_iter().flatten();
-            for (client, server) in pairs.filter(|pair| planned.insert(*pair)) {
-                servers.entry(client).or_default().push(server);
-            }
-            for (client, servers) in servers {
-                let entry = json!({"addresses": servers, "ports": [PORT], "netpol": policy.1});
-                plan.entry(client).or_default().push(entry);
+        let address = |number: &usize| self.addresses.get(*number).map_or("", String::as_str);
+        let entry = |(policy, servers): &(usize, Vec<usize>)| Connections {
+            addresses: servers.iter().map(address).collect(),
+            ports: [PORT],
+            netpol: self
+                .by_policy
+                .get(*policy)
+                .map_or("", |((_, name), _)| name),
+        };
+        let plan = self.planned.iter();
+        let plan =
+            plan.map(|(client, entries)| (address(client), entries.iter().map(entry).collect()));
+        serde_json::to_string(&plan.collect::<BTreeMap<_, Vec<_>>>()).unwrap_or_default()
+    }
+
+    /// When each pair first connected, in nanoseconds since 1970 by the client's clock, from the proxy's results.
+    pub(super) fn opened(&self, json: &[u8]) -> Result<BTreeMap<Pair, u64>, Failure> {
+        let by_client: BTreeMap<&str, Vec<Opened<'_>>> = serde_json::from_slice(json)
+            .map_err(|error| Failure::new("invalid", format!("the proxy's results: {error}")))?;
+        let number = |address: &str| self.numbers.get(address).copied();
+        let mut opened = BTreeMap::new();
+        for (client, servers) in by_client {
+            for Opened { address, timestamp } in servers {
+                let pair = number(client).zip(number(address));
+                if let Some((pair, ns)) = pair.zip(rfc3339::unix_ns(timestamp)) {
+                    opened.entry(pair).or_insert(ns);
+                }
             }
         }
-        json!(plan).to_string()
+        Ok(opened)
     }
 }
 

@@ -1,10 +1,7 @@
 //! Talks to kube-burner's `netpolproxy` with `curl` in its own pod, as plugins cannot forward ports.
 
-use std::collections::BTreeMap;
-
 use kperf_sdk::benchmark::prelude::*;
 
-use super::probes::Pair;
 use crate::measure::pod;
 
 /// Name of namespace, pod and container. The policies of kube-burner's files let this namespace in.
@@ -18,17 +15,10 @@ const SENT_AT_ONCE: usize = 7 << 10;
 const READ_AT_ONCE: usize = 4 << 20;
 const TIMEOUT_NS: u64 = 30 * 60 * 1_000_000_000;
 const LOOK_MS: u64 = 500;
-const DELETION_MS: u64 = 300_000;
 
 pub(super) struct Proxy {
     /// A folder in the pod, for texts that are longer than a command or a reply.
     folder: String,
-}
-
-#[derive(Deserialize)]
-struct Opened {
-    address: String,
-    timestamp: String,
 }
 
 impl Proxy {
@@ -55,8 +45,8 @@ impl Proxy {
         Ok(Self { folder })
     }
 
-    /// When each pair first connected, in nanoseconds since 1970 by the client's clock. Deletes the proxy, which serves one plan.
-    pub(super) fn finish(self) -> Result<BTreeMap<Pair, u64>, Failure> {
+    /// Returns the results as JSON, and deletes the proxy.
+    pub(super) fn finish(self) -> Result<Vec<u8>, Failure> {
         shell(&format!("{CURL} {URL}/stop"), &[])?;
         wait_for("checkStopStatus", "ask pods when they connected")?;
         let file = format!("{}/results", self.folder);
@@ -75,18 +65,7 @@ impl Proxy {
         }
         shell(r#"rm -r "$1""#, &[&self.folder])?;
         cluster::delete_namespace(NAME)?;
-        cluster::wait_namespaces_gone(&[NAME.to_owned()], DELETION_MS)?;
-        let by_client: BTreeMap<String, Vec<Opened>> = serde_json::from_slice(&json)
-            .map_err(|error| Failure::new("invalid", format!("the results of {NAME}: {error}")))?;
-        let mut opened = BTreeMap::new();
-        for (client, servers) in by_client {
-            for Opened { address, timestamp } in servers {
-                if let Some(ns) = rfc3339::unix_ns(&timestamp) {
-                    opened.entry((client.clone(), address)).or_insert(ns);
-                }
-            }
-        }
-        Ok(opened)
+        Ok(json)
     }
 }
 
