@@ -6,10 +6,11 @@
 
 use std::{
     fs,
-    io::{BufRead as _, BufReader},
     net::{IpAddr, UdpSocket},
     path::Path,
 };
+
+use nix::sys::socket::{SockaddrIn, SockaddrIn6, SockaddrStorage, getsockname};
 
 /// Unit of the kernel's times, on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
@@ -192,37 +193,18 @@ fn ports(command: &[String], flag: &str) -> Vec<String> {
         .collect()
 }
 
-/// True if this process itself listens on the port.
+/// True if this process itself has a socket on the port.
 fn is_ours(port: u16) -> bool {
-    let address_end = format!(":{port:04X}");
-    let listening = |table: &str| {
-        let file = fs::File::open(format!("/proc/self/net/{table}"));
-        let lines = file
-            .into_iter()
-            .flat_map(|file| BufReader::new(file).lines());
-        let rows = lines.map_while(Result::ok).skip(1).map(|line| {
-            let mut fields = line.split_ascii_whitespace().skip(1);
-            let is_it = fields.next().is_some_and(|own| own.ends_with(&address_end));
-            let listens = fields.nth(1) == Some("0A");
-            (
-                listens,
-                is_it,
-                fields.nth(5).map(|id| format!("socket:[{id}]")),
-            )
-        });
-        // Sockets that listen come first.
-        let rows = rows.take_while(|(listens, ..)| *listens);
-        let sockets = rows.filter_map(|(_, is_it, socket)| socket.filter(|_| is_it));
-        sockets.collect::<Vec<String>>()
-    };
-    let sockets = [listening("tcp"), listening("tcp6")].concat();
     let files = fs::read_dir("/proc/self/fd")
         .into_iter()
         .flatten()
         .flatten();
-    let mut files = files.filter_map(|file| fs::read_link(file.path()).ok());
-    !sockets.is_empty()
-        && files.any(|file| sockets.iter().any(|socket| file.as_os_str() == &**socket))
+    let files = files.filter_map(|file| file.file_name().to_str()?.parse().ok());
+    let mut addresses = files.filter_map(|file| getsockname::<SockaddrStorage>(file).ok());
+    addresses.any(|address| {
+        let of_v4 = address.as_sockaddr_in().map(SockaddrIn::port);
+        of_v4.or(address.as_sockaddr_in6().map(SockaddrIn6::port)) == Some(port)
+    })
 }
 
 /// Times of the server on a port of this machine, found by its start and its processor time, and of its etcd.

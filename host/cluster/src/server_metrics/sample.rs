@@ -178,8 +178,8 @@ impl InstanceSample {
     fn take_times(&mut self, sample: &text::Sample<'_>) {
         let (counters, cut) = (&mut self.counters, &mut self.cut);
         let label = |name: &str| sample.label(name).to_owned();
-        let family = sample.name.trim_end_matches("_bucket");
-        let buckets = match family.trim_end_matches("_sum") {
+        let (family, part) = sample.name.rsplit_once('_').unwrap_or_default();
+        let buckets = match family {
             "go_sched_latencies_seconds" => Some(&mut counters.core_waits),
             "apiserver_request_duration_seconds" => {
                 let requests = row(&mut counters.requests, request_key(sample), cut);
@@ -219,7 +219,7 @@ impl InstanceSample {
             _ => None,
         };
         match buckets {
-            Some(sums) if sample.name.ends_with("_sum") => sums.add_sum(sample.value),
+            Some(sums) if part == "sum" => sums.add_sum(sample.value),
             Some(counts) => counts.add_bucket(sample.label("le"), sample.value),
             None => {}
         }

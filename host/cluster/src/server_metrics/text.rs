@@ -6,6 +6,8 @@
 
 use std::borrow::Cow;
 
+use memchr::{memchr, memchr2};
+
 /// API servers have no longer lines.
 const MAX_LINE_BYTES: usize = 64 << 10;
 
@@ -40,6 +42,8 @@ pub(crate) struct Reader {
     /// The beginning of an unfinished line.
     rest: Vec<u8>,
     line: usize,
+    /// The last name that was not wanted. Most lines repeat the name of the line before.
+    unwanted: Vec<u8>,
 }
 
 impl Reader {
@@ -49,7 +53,7 @@ impl Reader {
         wanted: impl Fn(&str) -> bool,
         mut each: impl FnMut(&Sample<'_>),
     ) -> Result<(), TextError> {
-        while let Some(end) = bytes.iter().position(|byte| *byte == b'\n') {
+        while let Some(end) = memchr(b'\n', bytes) {
             let (line, after) = bytes.split_at(end);
             bytes = after.get(1..).unwrap_or_default();
             self.line += 1;
@@ -61,7 +65,18 @@ impl Reader {
                 whole = std::mem::take(&mut self.rest);
                 &whole
             };
-            read_line(line, &wanted, &mut each).map_err(|reason| TextError {
+            let after_name = line.strip_prefix(self.unwanted.as_slice());
+            if !self.unwanted.is_empty() && matches!(after_name, Some([b'{', ..])) {
+                continue;
+            }
+            let wanted = |name: &str| {
+                let is_wanted = wanted(name);
+                if !is_wanted {
+                    name.as_bytes().clone_into(&mut self.unwanted);
+                }
+                is_wanted
+            };
+            read_line(line, wanted, &mut each).map_err(|reason| TextError {
                 line: self.line,
                 reason,
             })?;
@@ -90,7 +105,7 @@ impl Reader {
 
 fn read_line(
     line: &[u8],
-    wanted: &impl Fn(&str) -> bool,
+    wanted: impl FnOnce(&str) -> bool,
     each: &mut impl FnMut(&Sample<'_>),
 ) -> Result<(), String> {
     let line = line.trim_ascii();
@@ -110,7 +125,7 @@ fn read_line(
         return Ok(());
     }
     let rest = std::str::from_utf8(rest).map_err(|_| format!("{name}: not UTF-8"))?;
-    let (labels, rest) = match rest.trim_start().strip_prefix('{') {
+    let (labels, rest) = match behind(b'{', rest) {
         Some(inside) => read_labels(inside).map_err(|reason| format!("{name}: {reason}"))?,
         None => (Vec::new(), rest),
     };
@@ -142,66 +157,49 @@ type Labels<'a> = Vec<(&'a str, Cow<'a, str>)>;
 fn read_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
     let mut labels = Vec::with_capacity(12);
     loop {
-        text = text.trim_start();
-        if let Some(after) = text.strip_prefix('}') {
+        if let Some(after) = behind(b'}', text) {
             return Ok((labels, after));
         }
-        let (key, after) = text
-            .split_once('=')
+        let (key, after) = memchr(b'=', text.as_bytes())
+            .and_then(|at| Some((text.get(..at)?.trim_ascii(), text.get(at + 1..)?)))
             .ok_or("its labels have no closing brace")?;
-        let after = after
-            .trim_start()
-            .strip_prefix('"')
-            .ok_or_else(|| format!("the value of label {key} has no quotes"))?;
+        let after =
+            behind(b'"', after).ok_or_else(|| format!("the value of label {key} has no quotes"))?;
         let (value, after) =
             quoted(after).ok_or_else(|| format!("the value of label {key} does not end"))?;
-        labels.push((key.trim(), value));
-        text = after.trim_start();
-        match text.strip_prefix(',') {
-            Some(after) => text = after,
-            None if text.starts_with('}') => {}
+        labels.push((key, value));
+        text = match behind(b',', after) {
+            Some(after) => after,
+            None if behind(b'}', after).is_some() => after,
             None => return Err(format!("after label {key} there is no comma")),
-        }
+        };
     }
 }
 
+/// The text behind `sign`, if only blanks are before it.
+fn behind(sign: u8, text: &str) -> Option<&str> {
+    let text = text.trim_ascii_start();
+    text.get(1..)
+        .filter(|_| text.as_bytes().first() == Some(&sign))
+}
+
 /// The text before the closing quote, and the text behind it.
-fn quoted(text: &str) -> Option<(Cow<'_, str>, &str)> {
-    let mut plain: Option<String> = None;
-    let mut from = 0;
-    let mut bytes = text.bytes().enumerate();
-    while let Some((at, byte)) = bytes.next() {
-        match byte {
-            b'"' => {
-                let piece = text.get(from..at)?;
-                let value = match plain {
-                    Some(mut before) => {
-                        before.push_str(piece);
-                        Cow::Owned(before)
-                    }
-                    None => Cow::Borrowed(piece),
-                };
-                return Some((value, text.get(at + 1..)?));
-            }
-            b'\\' => {
-                let before = plain.get_or_insert_default();
-                before.push_str(text.get(from..at)?);
-                match bytes.next()?.1 {
-                    b'n' => before.push('\n'),
-                    b'"' => before.push('"'),
-                    b'\\' => before.push('\\'),
-                    // Any other escape stands for itself, backslash included.
-                    _ => {
-                        from = at;
-                        continue;
-                    }
-                }
-                from = at + 2;
-            }
-            _ => {}
-        }
+fn quoted(mut text: &str) -> Option<(Cow<'_, str>, &str)> {
+    let mut value = Cow::Borrowed("");
+    loop {
+        let (piece, rest) = text.split_at_checked(memchr2(b'"', b'\\', text.as_bytes())?)?;
+        value += piece;
+        let (plain, length) = match rest.as_bytes() {
+            [b'"', ..] => return Some((value, rest.get(1..)?)),
+            [_, b'n', ..] => ('\n', 2),
+            [_, b'"', ..] => ('"', 2),
+            [_, b'\\', ..] => ('\\', 2),
+            // Any other escape stands for itself, backslash included.
+            _ => ('\\', 1),
+        };
+        value.to_mut().push(plain);
+        text = rest.get(length..)?;
     }
-    None
 }
 
 #[cfg(test)]
