@@ -40,6 +40,11 @@ fn tell(plan: &Plan) {
             "objects keep the labels of their templates, which perfscale-load-generator removes";
         run::report_finding("info", "workload", message);
     }
+    if plan.workloads.iter().any(|one| one.workload.cleanup) {
+        let message = "in the end, one request deletes all objects, with their own grace period; perfscale-load-generator \
+                       deletes them one by one, without any";
+        run::report_finding("info", "workload", message);
+    }
 }
 
 /// Runs every workload, one after another.

@@ -78,7 +78,7 @@ pub struct Churn {
     pub replaced: u64,
     /// Pause before each cycle.
     pub pause_ns: u64,
-    /// No cycle begins later than this, counted from before anything is created.
+    /// No pause begins later than this, counted from before anything is created.
     pub duration_ns: u64,
 }
 
@@ -161,8 +161,10 @@ impl Workload {
         let Some(objects) = config.count else {
             return Err(invalid("count", "is required for a single workload"));
         };
-        let timeout = config.timeout.unwrap_or(GoDuration::from_secs(300));
-        let timeout_ns = positive_ns("timeout", timeout)?;
+        let timeout_ns = match duration_ns("timeout", config.timeout.unwrap_or_default())? {
+            0 => 300 * SEC,
+            ns => ns,
+        };
         let mut notes = Vec::new();
         if timeout_ns <= 30 * SEC {
             notes.push(
@@ -180,21 +182,14 @@ impl Workload {
         };
         let churn = match config.load_type.unwrap_or_default() {
             LoadType::Burst => {
-                for (key, given) in [
-                    ("churn", config.churn.is_some()),
-                    ("minChurnSleep", config.min_churn_sleep.is_some()),
-                ] {
-                    if given {
-                        return Err(invalid(key, "has a meaning with type: steady-state only"));
-                    }
+                if config.churn.is_some_and(|churn| churn != 0) {
+                    notes.push("churn has no effect without type: steady-state".to_owned());
                 }
                 None
             }
             LoadType::SteadyState => {
-                let Some(churn) = config.churn else {
-                    return Err(invalid("churn", "is required with type: steady-state"));
-                };
-                let replaced = count("churn", churn)?;
+                let replaced = u64::try_from(config.churn.unwrap_or(0))
+                    .map_err(|_| invalid("churn", "must not be negative"))?;
                 if replaced > held {
                     let message = format!("must be at most count, which is {held}");
                     return Err(invalid("churn", message));
@@ -268,8 +263,11 @@ impl Object {
         }
         let prefix = variables.get("namespace").and_then(Value::as_str);
         let namespace_prefix = prefix.unwrap_or_default().to_owned();
-        check_namespace(&format!("{key}.inputVars.namespace"), &namespace_prefix)?;
         let is_single = key == "object";
+        // The template of a single workload may name the namespace itself.
+        if !is_single {
+            check_namespace(&key, &namespace_prefix)?;
+        }
         for name in ["iteration", "replica"] {
             // A single workload has no iterations.
             if variables.contains_key(name) && !(is_single && name == "iteration") {
@@ -301,7 +299,8 @@ fn read_checks(key: &str, checks: &[CheckConfig]) -> Result<Vec<Check>, Failure>
 }
 
 /// Checks the prefix of a DNS label, which must leave room for a suffix of up to 20 digits.
-fn check_namespace(key: &str, prefix: &str) -> Result<(), Failure> {
+pub(crate) fn check_namespace(object_key: &str, prefix: &str) -> Result<(), Failure> {
+    let key = format!("{object_key}.inputVars.namespace");
     if prefix.is_empty() {
         let message = "is required: a text, the prefix of the namespace to create objects in";
         return Err(invalid(key, message));

@@ -11,7 +11,7 @@ use workload::readiness::Readiness;
 use workload::{Pace, invalid};
 
 use crate::config::Config;
-use crate::file::{Namespaces, Object, Source, Workload};
+use crate::file::{Namespaces, Object, Source, Workload, check_namespace};
 use crate::manifest::{self, Manifest, WORKLOAD_LABEL};
 
 #[derive(Clone, Debug)]
@@ -220,6 +220,17 @@ impl ObjectPlan {
             namespaces: workload.namespaces,
             run_id: run_id.to_owned(),
         };
+        if plan.namespaces == Namespaces::AsWritten {
+            // perfscale-load-generator creates the namespace that the rendered template names.
+            let sample = plan.manifest(1, plan.first_replica)?.object;
+            let written = sample
+                .pointer("/metadata/namespace")
+                .and_then(Value::as_str);
+            if let Some(written) = written.filter(|name| !name.is_empty()) {
+                written.clone_into(&mut plan.object.namespace_prefix);
+            }
+            check_namespace(&plan.object.key, &plan.object.namespace_prefix)?;
+        }
         let first = plan.manifest(1, plan.first_replica)?;
         warnings.extend(warnings_about(&first, &name, &plan.object.key));
         plan.kind = first.kind();
@@ -254,8 +265,8 @@ impl ObjectPlan {
         let mut variables = self.object.variables.clone();
         if self.namespaces != Namespaces::AsWritten {
             variables.insert("iteration".to_owned(), Value::from(iteration));
+            variables.insert("namespace".to_owned(), Value::from(namespace.as_str()));
         }
-        variables.insert("namespace".to_owned(), Value::from(namespace.as_str()));
         Renderer {
             plan: self,
             iteration,

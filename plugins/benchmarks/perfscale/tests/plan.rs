@@ -556,10 +556,9 @@ fn wrong_single_workloads_are_named_by_their_keys() {
             "is required",
         ),
         (single(json!({"count": 0})), "count", "must be at least 1"),
-        (single(json!({"churn": 1})), "churn", "steady-state only"),
         (
-            single(json!({"type": "steady-state"})),
-            "churn",
+            single(json!({"object": {"templateFile": "pod.yaml"}})),
+            "object.inputVars.namespace",
             "is required",
         ),
         (
@@ -637,4 +636,20 @@ fn workloads_are_told_apart_whatever_their_names() {
         ["workloads[0]", "workloads[1]", "a"]
     );
     assert_eq!(titles(&[""]), [""]);
+}
+
+#[test]
+fn single_workloads_have_the_defaults_of_perfscale() {
+    let fixed = "apiVersion: v1\nkind: Pod\nmetadata: {name: 'p-{{.replica}}', namespace: fixed}";
+    for (load, variables) in [
+        ("burst", json!({})),
+        ("steady-state", json!({"namespace": "other"})),
+    ] {
+        let object = json!({"objectTemplate": fixed, "inputVars": variables});
+        let file = json!({"type": load, "count": 2, "churn": 0, "timeout": "0s", "object": object});
+        let planned = plan(file).unwrap();
+        let workload = &planned.workloads[0];
+        assert!(workload.namespaces(1).iter().eq(["fixed"]));
+        assert_eq!(workload.workload.max_wait_ns, 300_000_000_000);
+    }
 }

@@ -84,7 +84,7 @@ impl<'p> Entry<'p> {
         Ok(())
     }
 
-    /// Replaces objects in cycles until `end_ns`. Returns the number of additional objects.
+    /// Replaces objects in cycles until one ends after `end_ns`. Returns the number of additional objects.
     pub(super) fn churn(
         &mut self,
         churn: &Churn,
@@ -100,7 +100,7 @@ impl<'p> Entry<'p> {
         let mut cycles = 0_u32;
         loop {
             let left_ns = end_ns.saturating_sub(run::now_ns());
-            if left_ns <= churn.pause_ns || churn.replaced == 0 {
+            if left_ns == 0 || churn.replaced == 0 {
                 run::progress("hold the steady state", 0, 0);
                 run::sleep(ms(left_ns))?;
                 break;
@@ -116,7 +116,7 @@ impl<'p> Entry<'p> {
                     )
                 })?;
                 let kind = Kind::from(&self.plan.kind);
-                Ok(Operation::delete(kind, self.group.namespace(), name))
+                Ok(Operation::delete(kind, self.group.namespace(), name).grace_seconds(0))
             });
             let what = format!("delete {}", self.plan.kind.kind);
             changes::all(&what, pace, churn.replaced, deletions)?;
