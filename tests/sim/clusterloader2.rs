@@ -277,3 +277,117 @@ fn a_rate_that_kperf_would_not_reach_is_said() {
     assert!(ran.stderr.contains(said), "{}", ran.stderr);
     assert!(!ran.stderr.contains("specs[1].rate"), "{}", ran.stderr);
 }
+
+/// A test with these steps, which may create pods, on a small simulator. Returns what it says.
+fn run_steps(steps: &[&str], exit_code: i32) -> String {
+    let kperf = kperf!();
+    let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}]";
+    let config = format!("name: t\n{tuning}\nsteps:\n- {}\n", steps.join("\n- "));
+    kperf.write("config.yaml", &config);
+    kperf.write(
+        "pod.yaml",
+        "apiVersion: v1\nkind: Pod\nmetadata: {labels: {a: b}}\nspec: {containers: [{name: c, image: i}]}\n",
+    );
+    kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
+    let run = ["run", "config.yaml", "--sim", "nodes=2", "--allow", "sleep"];
+    kperf.run(&run).expect(exit_code).stdout
+}
+
+const TWO_PODS: &str = "phases: [{namespaceRange: {min: 1, max: 1}, replicasPerNamespace: 2, tuningSet: q, \
+                        objectBundle: [{basename: p, objectTemplatePath: pod.yaml}]}]";
+
+/// As in ClusterLoader2's `wait_for_conditions.go`.
+#[test]
+fn generic_objects_count_by_their_namespace_and_their_first_condition() {
+    let wait = |identifier: &str, params: &str| {
+        format!(
+            "measurements: [{{method: WaitForGenericK8sObjects, identifier: {identifier}, params: {{objectVersion: v1, \
+             objectResource: pods, labelSelector: a=b, minDesiredObjectCount: 2, {params}}}}}]"
+        )
+    };
+    let all = "timeout: 1m, namespaceRange: {allNamespaces: true, min: 5, max: 6}";
+    let ready = wait(
+        "ready",
+        &format!("{all}, successfulConditions: [Ready=True]"),
+    );
+    // The simulator lists `PodScheduled` before `Ready`.
+    let both = "successfulConditions: [Ready=True], failedConditions: [PodScheduled=True]";
+    let both = wait("both", &format!("{all}, {both}"));
+    let said = run_steps(&[TWO_PODS, &ready, &both, &wait("none", "timeout: 0s")], 3);
+    assert!(!said.contains("- ready:"), "{said}");
+    for words in ["both: 2 pods failed", "of 0 pods without a namespace"] {
+        assert!(said.contains(words), "{words}: {said}");
+    }
+}
+
+/// The first program must not keep the time limit of the second from running.
+#[test]
+fn each_program_has_its_time_from_its_own_start() {
+    let step = "measurements: [{method: Exec, identifier: long, params: {command: [sleep, 2]}}, \
+                {method: Exec, identifier: late, params: {command: [sleep, 1.9], timeout: 1ms}}]";
+    let said = run_steps(&[step], 3);
+    assert!(said.contains("`sleep 1.9` failed"), "{said}");
+}
+
+/// `CreateObject` and `getReplicaCountOfNewObject` of ClusterLoader2 allow both.
+#[test]
+fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
+    let phase = |replicas: u32, object: &str| {
+        format!(
+            "{{namespaceRange: {{min: 1, max: 1}}, replicasPerNamespace: {replicas}, tuningSet: q, objectBundle: [{object}]}}"
+        )
+    };
+    let pod = |name: &str| format!("{{basename: {name}, objectTemplatePath: pod.yaml}}");
+    let unknown = "{basename: w, objectTemplatePath: unknown.yaml, listUnknownObjectOptions: {}}";
+    let twice = phase(1, &[pod("twice"), pod("twice")].join(", "));
+    let mixed = [phase(0, &pod("p")), twice, phase(0, unknown)].join(", ");
+    run_steps(&[TWO_PODS, &format!("phases: [{mixed}]")], 0);
+}
+
+/// ClusterLoader2's `scheduling_throughput.go` counts the pods that are there, from 0.
+#[test]
+fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
+    let throughput = |params: &str| {
+        format!(
+            "measurements: [{{method: SchedulingThroughput, identifier: t, params: {{labelSelector: a=b, \
+             measurmentInterval: 1000s, {params}}}}}]"
+        )
+    };
+    let running = |pods: u32| {
+        format!(
+            "measurements: [{{method: WaitForRunningPods, identifier: w, params: {{labelSelector: a=b, \
+             desiredPodCount: {pods}, timeout: 1m}}}}]"
+        )
+    };
+    let start = throughput("action: start");
+    let gather = throughput("action: gather, threshold: 1");
+    let one_less = TWO_PODS.replace("Namespace: 2", "Namespace: 1");
+    let steps = [
+        TWO_PODS,
+        &running(2),
+        &start,
+        &one_less,
+        &running(1),
+        &gather,
+    ];
+    let said = run_steps(&steps, 3);
+    assert!(said.contains(" 0.001 pods a second"), "{said}");
+}
+
+/// `Run` in perfscale-load-generator's `steady-state.go` looks at its timeout before the pause, not after it.
+#[test]
+fn the_last_cycle_of_a_steady_state_ends_after_its_timeout() {
+    let kperf = kperf!();
+    kperf.write(
+        "steady.yaml",
+        "type: steady-state\ncount: 1\nchurn: 1\ntimeout: 3s\nminChurnSleep: 3s\nobject: {templateFile: o.yaml}\n",
+    );
+    kperf.write(
+        "o.yaml",
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: 'c-{{.replica}}', namespace: fixed}\n",
+    );
+    let run = ["run", "steady.yaml", "--sim", "--output", "json=r.json"];
+    let _ = kperf.run(&run).expect(0);
+    let cycles = metric(&kperf.json("r.json"), "churn_cycles", &[]);
+    assert_eq!(cycles, Some(1.0));
+}

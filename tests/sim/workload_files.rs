@@ -332,7 +332,7 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
     kperf.write(
         "tests/config.yaml",
         "name: t\ntuningSets: [{name: q, qpsLoad: {qps: 50}}]\nsteps:\n\
-         - measurements: [{method: ProbeLatency, identifier: p, params: {action: start}}]\n\
+         - measurements: [{method: DnsPropagation, identifier: p, params: {action: start}}]\n\
          - phases:\n  - {namespaceRange: {min: 1, max: 1}, replicasPerNamespace: {{.PODS}}, tuningSet: q, \
          objectBundle: [{basename: p, objectTemplatePath: pod.yaml}]}\n",
     );
@@ -365,7 +365,7 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
         .run(&[&words[..], &more, &["junit=junit.xml"]].concat())
         .expect(0);
     let junit = fs::read_to_string(kperf.path("junit.xml")).unwrap();
-    let skipped = "<skipped message=\"ProbeLatency is not measured here";
+    let skipped = "<skipped message=\"DnsPropagation is not measured here";
     assert!(junit.contains(skipped), "{junit}");
 }
 

@@ -6,7 +6,7 @@ mod phases;
 mod together;
 mod wait;
 
-use std::cell::{Cell, OnceCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
@@ -56,6 +56,10 @@ pub(crate) struct Shared<'a> {
     pub(crate) may_terminate: Cell<bool>,
     /// True if the user named a Prometheus; empty until a measurement needs to know.
     pub(crate) has_prometheus: OnceCell<bool>,
+    /// When a wait for objects last ended.
+    pub(crate) waited_ns: Cell<u64>,
+    /// When the time of each program that runs is over.
+    pub(crate) program_deadlines_ns: RefCell<Vec<u64>>,
     turns: Turns,
 }
 
@@ -111,6 +115,8 @@ pub(crate) fn run_test(
         },
         may_terminate: Cell::default(),
         has_prometheus: OnceCell::new(),
+        waited_ns: Cell::default(),
+        program_deadlines_ns: RefCell::default(),
         turns: Turns::default(),
     };
     let mut steps = Steps {

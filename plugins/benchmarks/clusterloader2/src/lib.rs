@@ -85,6 +85,7 @@ impl Benchmark for ClusterLoader2 {
         }
         measurements::prometheus::note_missing(&test)?;
         measurements::note_login(&test);
+        measurements::note_shorter_waits(&test);
         if test.delete_stale_namespaces {
             note_stale_namespaces();
         }

@@ -39,6 +39,7 @@ use crate::execute::{self, Execution, Kept, Trouble};
 
 pub(crate) use control_plane::note_login;
 pub(crate) use nodes::takes_pods;
+pub(crate) use timer::note_shorter_waits;
 
 #[derive(Clone, Debug)]
 pub struct Call {
@@ -132,15 +133,38 @@ impl Started {
 /// These methods create their own objects and traffic: without them a test would do nothing, and pass.
 const MAKE_A_WORKLOAD: [&str; 2] = ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
+const SKIP: &str = "leave out its steps by their names, --set 'skipSteps=[\"NAME\"]'";
+
 /// The measurements that `SLOMeasurement` stands for.
 const SLOS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
+
+/// ClusterLoader2's other methods, which a test can do without.
+const LEFT_OUT: [&str; 12] = [
+    "BlockProfile",
+    "CPUProfile",
+    "ChaosMonkey",
+    "CiliumEndpointPropagationDelay",
+    "DnsPropagation",
+    "EtcdMetrics",
+    "InClusterAPIServerRequestLatency",
+    "KubeStateMetricsLatency",
+    "MemoryProfile",
+    "MetricsForE2E",
+    "NodeHealthTracker",
+    "PodPeriodicCommand",
+];
 
 /// Later steps make no sense without these methods.
 const WAITED_FOR: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
 
 impl Task {
     /// `None` if the method has no action of this name.
-    fn read(method: &str, verb: &str, fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
+    fn read(
+        method: &str,
+        verb: &str,
+        fields: &mut Fields<'_>,
+        path: &str,
+    ) -> Result<Option<Self>, Failure> {
         if prometheus::Question::METHODS.contains(&method) {
             return Ok(prometheus::Task::read(method, verb, fields)?.map(Self::Prometheus));
         }
@@ -190,11 +214,16 @@ impl Task {
             "WaitForGenericK8sObjects" => Some(Self::Conditions(conditions::Wanted::read(fields)?)),
             "WaitForNodes" => Some(Self::Nodes(nodes::Wanted::read(fields)?)),
             "WaitForRunningPods" => Some(Self::RunningPods(running_pods::Wanted::read(fields)?)),
-            _ => {
+            _ if LEFT_OUT.contains(&method) || WAITED_FOR.contains(&method) => {
                 fields.ignore_rest();
                 Some(Self::LeftOut {
-                    is_waited_for: WAITED_FOR.contains(&method) || verb.starts_with("waitFor"),
+                    is_waited_for: WAITED_FOR.contains(&method),
                 })
+            }
+            _ => {
+                let message =
+                    format!("ClusterLoader2 has no method {method}: correct it, or {SKIP}");
+                return Err(invalid(path, message));
             }
         })
     }
@@ -311,10 +340,8 @@ impl Call {
             return Err(invalid(path, message));
         }
         if MAKE_A_WORKLOAD.contains(&&*method) {
-            let message = format!(
-                "{method} makes a workload of its own, which is not done here: leave out its steps by their names, \
-                 --set 'skipSteps=[\"NAME\"]'"
-            );
+            let message =
+                format!("{method} makes a workload of its own, which is not done here: {SKIP}");
             return Err(invalid(path, message));
         }
         let methods = match &*method {
@@ -357,9 +384,9 @@ impl Call {
         path: &str,
         unknown: &mut UnknownKeys,
     ) -> Result<Self, Failure> {
-        let mut fields = Fields::of_map(params, format!("{path}.params"));
+        let mut fields = Fields::of_params(params, format!("{path}.params"));
         let verb = fields.string("action")?.unwrap_or_default();
-        let Some(task) = Task::read(method, &verb, &mut fields)? else {
+        let Some(task) = Task::read(method, &verb, &mut fields, path)? else {
             return Err(match &*verb {
                 "" => invalid(&fields.path_of("action"), "is required"),
                 _ => invalid(path, format!("{method} has no action `{verb}`")),

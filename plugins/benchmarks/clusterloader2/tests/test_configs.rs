@@ -63,6 +63,11 @@ const CONFIG_MAP: (&str, &str) = (
     "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {{.Name}}\n",
 );
 
+const IN_A: (&str, &str) = (
+    "dir/in-a.yaml",
+    "apiVersion: v1\nkind: ConfigMap\nmetadata: {namespace: a}\n",
+);
+
 #[test]
 fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
     let test = example(json!({"Nodes": 3}));
@@ -337,8 +342,19 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         ),
         ("name: {{.Nodes | NoSuch}}".to_owned(), &["config.yaml:1:"]),
         ("name: t".to_owned(), &["steps"]),
+        (
+            measurement("{method: WaitForRunningPod, identifier: x}"),
+            &["(probe)", "no method WaitForRunningPod"],
+        ),
+        (
+            phase(
+                "{namespaceList: [a, b], replicasPerNamespace: 1, tuningSet: q, \
+                 objectBundle: [{basename: a, objectTemplatePath: in-a.yaml}]}",
+            ),
+            &["in namespace a, its phase creates it in b"],
+        ),
     ] {
-        let failure = load(&config, &[CONFIG_MAP]).unwrap_err();
+        let failure = load(&config, &[CONFIG_MAP, IN_A]).unwrap_err();
         assert_eq!(failure.code, "invalid-config", "{config}");
         for word in words {
             assert!(
@@ -476,4 +492,19 @@ fn templates_see_numbers_of_a_test_as_floats() {
         "{}",
         error.message
     );
+}
+
+#[test]
+fn an_empty_list_has_no_namespaces_and_the_last_tuning_set_of_a_name_counts() {
+    let phase = |namespaces: &str| {
+        format!(
+            "- phases: [{{namespaceList: {namespaces}, replicasPerNamespace: 2, tuningSet: q, \
+             objectBundle: [{{basename: c, objectTemplatePath: in-a.yaml}}]}}]\n"
+        )
+    };
+    let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: q, qpsLoad: {qps: 1}}]";
+    let config = format!("name: t\n{tuning}\nsteps:\n{}{}", phase("[]"), phase("[a]"));
+    let lines = dry_run::describe(&load(&config, &[IN_A]).unwrap(), 1).unwrap();
+    assert_eq!(lines[1], "[step: 01]: 0 actions, the last one due after 0s");
+    assert_eq!(lines[2], "[step: 02]: 2 actions, the last one due after 1s");
 }

@@ -13,6 +13,7 @@ pub struct UnknownKeys(pub Vec<String>);
 pub struct Fields<'a> {
     path: String,
     entries: Vec<(&'a str, &'a Value)>,
+    is_params: bool,
 }
 
 /// A failure that names the place in the test config.
@@ -47,6 +48,16 @@ fn kind_of(value: &Value) -> &'static str {
     }
 }
 
+/// Templates often leave out the quotes, so numbers and booleans are taken as text.
+fn text_of(value: &Value) -> Option<String> {
+    match value {
+        Value::String(text) => Some(text.clone()),
+        Value::Number(number) => Some(number.to_string()),
+        Value::Bool(flag) => Some(flag.to_string()),
+        _ => None,
+    }
+}
+
 impl<'a> Fields<'a> {
     /// `value` must be an object.
     pub fn of(value: &'a Value, path: impl Into<String>) -> Result<Self, Failure> {
@@ -67,7 +78,22 @@ impl<'a> Fields<'a> {
                 .iter()
                 .map(|(key, value)| (key.as_str(), value))
                 .collect(),
+            is_params: false,
         }
+    }
+
+    /// Parameters of a measurement, which ClusterLoader2 looks up in a map: keys must have their exact case, fractions are
+    /// cut off whole numbers, and a negative duration is over at once.
+    pub fn of_params(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
+        Self {
+            is_params: true,
+            ..Self::of_map(map, path)
+        }
+    }
+
+    /// For parameters that ClusterLoader2 decodes like the rest of a test config.
+    pub fn ignore_case(&mut self) {
+        self.is_params = false;
     }
 
     /// Path of a field, for messages.
@@ -79,17 +105,23 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Takes a field out by name. The exact spelling comes first, then any case; `null` counts as absent.
+    /// The exact spelling comes first, then any case.
+    fn position(&self, key: &str) -> Option<usize> {
+        let names = || self.entries.iter().map(|(name, _)| *name);
+        let is_alike = |name: &str| !self.is_params && name.eq_ignore_ascii_case(key);
+        let exact = names().position(|name| name == key);
+        exact.or_else(|| names().position(is_alike))
+    }
+
+    /// True if [`Self::take`] would return a value.
+    pub fn has(&self, key: &str) -> bool {
+        let entry = self.position(key).and_then(|at| self.entries.get(at));
+        entry.is_some_and(|(_, value)| !value.is_null())
+    }
+
+    /// Takes a field out by name; `null` counts as absent.
     pub fn take(&mut self, key: &str) -> Option<&'a Value> {
-        let at = self
-            .entries
-            .iter()
-            .position(|(name, _)| *name == key)
-            .or_else(|| {
-                self.entries
-                    .iter()
-                    .position(|(name, _)| name.eq_ignore_ascii_case(key))
-            })?;
+        let at = self.position(key)?;
         let (_, value) = self.entries.swap_remove(at);
         (!value.is_null()).then_some(value)
     }
@@ -113,14 +145,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A string. Templates often leave out the quotes, so numbers and booleans are taken as text.
     pub fn string(&mut self, key: &str) -> Result<Option<String>, Failure> {
-        self.converted(key, "a string", |value| match value {
-            Value::String(text) => Some(text.clone()),
-            Value::Number(number) => Some(number.to_string()),
-            Value::Bool(flag) => Some(flag.to_string()),
-            _ => None,
-        })
+        self.converted(key, "a string", text_of)
     }
 
     /// A mandatory field, read by another method of this type.
@@ -164,12 +190,14 @@ impl<'a> Fields<'a> {
 
     /// A whole number from 0. Templates that divide render 10 as `10.0`.
     pub fn count(&mut self, key: &str) -> Result<Option<u32>, Failure> {
+        let is_params = self.is_params;
         self.converted(key, "a whole number from 0", |value| {
             if let Some(number) = value.as_u64() {
                 return u32::try_from(number).ok();
             }
             let number = match value {
                 Value::String(text) => text.parse().ok()?,
+                other if is_params => other.as_f64()?.trunc(),
                 other => other.as_f64()?,
             };
             let whole = number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
@@ -209,17 +237,27 @@ impl<'a> Fields<'a> {
 
     pub fn boolean(&mut self, key: &str) -> Result<Option<bool>, Failure> {
         self.converted(key, "true or false", |value| match value {
-            Value::String(text) => text.parse().ok(),
+            Value::String(text) => match &**text {
+                "1" | "t" | "T" | "true" | "True" | "TRUE" => Some(true),
+                "0" | "f" | "F" | "false" | "False" | "FALSE" => Some(false),
+                _ => None,
+            },
             other => other.as_bool(),
         })
     }
 
     /// A duration as Go writes it, in nanoseconds.
     pub fn duration_ns(&mut self, key: &str) -> Result<Option<u64>, Failure> {
+        // Not 0, which for some parameters means no limit.
+        let if_negative = self.is_params.then_some(1);
         self.converted(
             key,
             "a duration such as 1m30s or 500ms, not negative,",
-            |value| u64::try_from(go_duration::parse(value.as_str()?).ok()?).ok(),
+            |value| {
+                u64::try_from(go_duration::parse(value.as_str()?).ok()?)
+                    .ok()
+                    .or(if_negative)
+            },
         )
     }
 
@@ -254,12 +292,9 @@ impl<'a> Fields<'a> {
         let path = self.path_of(key);
         self.list(key)?
             .iter()
-            .map(|value| match value {
-                Value::String(text) => Ok(text.clone()),
-                other => Err(invalid(
-                    &path,
-                    format!("strings are needed, not {}", kind_of(other)),
-                )),
+            .map(|value| {
+                let message = || format!("strings are needed, not {}", kind_of(value));
+                text_of(value).ok_or_else(|| invalid(&path, message()))
             })
             .collect()
     }

@@ -130,10 +130,10 @@ impl TestConfig {
             let (name, tuning) =
                 tuning::read(value, &format!("tuningSets[{at}]"), unknown, &mut notes)?;
             if tuning_sets.iter().any(|(known, _)| *known == name) {
-                return Err(invalid(
-                    &format!("tuningSets[{at}].name"),
-                    format!("`{name}` is there twice"),
+                notes.push(format!(
+                    "tuning set `{name}` stands there twice; the last one counts"
                 ));
+                tuning_sets.retain(|(known, _)| *known != name);
             }
             tuning_sets.push((name, tuning));
         }
@@ -315,12 +315,14 @@ fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Resul
         }
         None => None,
     };
+    // An empty list is not the same as none: its phase does nothing.
+    let has_list = fields.has("namespaceList");
     let list = fields.strings("namespaceList")?;
-    let namespaces = match (range, list.is_empty()) {
-        (Some(range), true) => range,
-        (None, false) => Namespaces::List(list),
-        (None, true) => Namespaces::Cluster,
-        (Some(_), false) => {
+    let namespaces = match (range, has_list) {
+        (Some(range), false) => range,
+        (None, true) => Namespaces::List(list),
+        (None, false) => Namespaces::Cluster,
+        (Some(_), true) => {
             return Err(invalid(
                 &path,
                 "namespaceRange and namespaceList exclude each other",

@@ -56,7 +56,7 @@ impl ObjectTemplate {
         format!("{}-{index}", self.basename)
     }
 
-    /// Renders the manifests of one index. `namespace` is empty for cluster-scoped objects. Name and namespace replace
+    /// Renders the manifests of one index. `namespace` is empty for cluster-scoped objects. The name replaces
     /// the template's own, as in ClusterLoader2. Variables without a value are added to `notes`.
     pub fn manifests(
         &self,
@@ -95,6 +95,18 @@ impl ObjectTemplate {
                     self.template.name()
                 ),
             ));
+        }
+        // ClusterLoader2 sends such a manifest as it is, and the API server refuses it.
+        let written = manifest
+            .pointer("/metadata/namespace")
+            .and_then(Value::as_str);
+        let written = written.unwrap_or_default();
+        if !written.is_empty() && !namespace.is_empty() && written != namespace {
+            let message = format!(
+                "{}: the object is in namespace {written}, its phase creates it in {namespace}: write {{{{.Namespace}}}}",
+                self.template.name()
+            );
+            return Err(Failure::invalid_config("testConfig", message));
         }
         let metadata = manifest
             .as_object_mut()

@@ -9,8 +9,6 @@ use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::{manifest::documents, paths::join};
 
-use super::decode::invalid;
-
 /// Reads the files of a test and renders their templates.
 #[derive(Clone)]
 pub struct Sources {
@@ -102,12 +100,12 @@ impl Sources {
         variables.extend(more.clone());
         let (documents, text) = render(&template, &Value::Object(variables), notes)?;
         notes.extend(key_twice(&template, &text));
-        let mut documents = documents.into_iter();
-        match (documents.next(), documents.next()) {
-            (Some(document), None) => Ok((document, text)),
-            (None, _) => Ok((Value::Null, text)),
-            (Some(_), Some(_)) => Err(invalid("", format!("{path} has several documents"))),
+        if documents.len() > 1 {
+            notes.push(format!(
+                "{path} has several documents; the first one counts"
+            ));
         }
+        Ok((documents.into_iter().next().unwrap_or_default(), text))
     }
 }
 

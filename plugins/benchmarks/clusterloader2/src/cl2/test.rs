@@ -221,10 +221,12 @@ impl TestPhase {
         let mut bundle = Vec::with_capacity(phase.bundle.len());
         for spec in phase.bundle {
             let template = ObjectTemplate::new(sources, &spec)?;
-            // Render once now, to find mistakes before anything is created. A phase that only deletes renders nothing.
+            // Render now, to find mistakes before anything is created; two namespaces show if the template names a fixed
+            // one. A phase that only deletes renders nothing.
             if phase.replicas_per_namespace > 0 {
-                let first = namespaces.first().map_or("", String::as_str);
-                template.manifests(first, 0, notes)?;
+                for namespace in namespaces.iter().take(2) {
+                    template.manifests(namespace, 0, notes)?;
+                }
             }
             bundle.push((template, spec.list_unknown));
         }

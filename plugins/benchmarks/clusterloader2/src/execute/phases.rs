@@ -95,7 +95,7 @@ impl Steps<'_> {
         let mut problems = Vec::new();
         for outcome in outcomes {
             let outcome = outcome?;
-            problems.extend(judge(&outcome, plan.only_creates()));
+            problems.extend(judge(&outcome));
             if outcome.late > 0 {
                 run::report_finding(
                     "warning",
@@ -192,7 +192,10 @@ impl Steps<'_> {
                 for namespace in &phase.namespaces {
                     if self.plan.reconciler.known(namespace, &identity).is_none() {
                         let scope = Scope::namespace(namespace).labels(selector);
-                        let there = cluster::list(kind, &scope)?.len();
+                        let there = match cluster::list(kind, &scope) {
+                            Err(failure) if failure.code == "no-such-kind" => 0,
+                            objects => objects?.len(),
+                        };
                         self.plan.reconciler.set(namespace, &identity, there as u32);
                     }
                 }
@@ -211,7 +214,7 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
     let mut operations = Vec::new();
     if unit.verb == Verb::Delete {
         for (template, _) in phase.bundle.iter().rev() {
-            for kind in template.kinds().iter().rev() {
+            for kind in template.kinds() {
                 let name = template.name(unit.index);
                 operations.push(Operation::delete(kind.clone(), namespace, name));
             }
@@ -237,18 +240,26 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
 
 /// A sentence if operations failed. As in ClusterLoader2, it is no error if an object to create exists already: a
 /// request that was retried may have created it.
-fn judge(outcome: &BulkOutcome, only_creates: bool) -> Option<String> {
-    let there_already: u64 = outcome
-        .errors
-        .iter()
-        .filter(|class| only_creates && class.key == "http/409")
-        .filter_map(|class| class.value.parse::<u64>().ok())
-        .sum();
+fn judge(outcome: &BulkOutcome) -> Option<String> {
+    let count = |class: &str| -> u64 {
+        let errors = outcome.errors.iter().filter(|one| one.key == class);
+        errors.filter_map(|one| one.value.parse::<u64>().ok()).sum()
+    };
+    // Conflicts, as over a quota, have the status 409, too. Only the messages tell them apart.
+    let is_conflict = |message: &String| message.starts_with("Operation cannot be fulfilled");
+    let there_already = match outcome.messages.iter().any(is_conflict) {
+        true => 0,
+        false => count("http/409"),
+    };
     if outcome.failed <= there_already {
         return None;
     }
+    let hint = match count("http/500") + count("http/504") {
+        0 => "",
+        _ => " (ClusterLoader2 would have tried again after 500 and 504)",
+    };
     Some(format!(
-        "{} of {} operations failed: {}",
+        "{} of {} operations failed{hint}: {}",
         outcome.failed - there_already,
         outcome.succeeded + outcome.failed,
         outcome.messages.join("; ")

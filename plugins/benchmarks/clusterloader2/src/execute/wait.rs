@@ -43,6 +43,7 @@ impl Execution<'_> {
             let waited_ns = run::now_ns() - start_ns;
             let is_last = waited_ns >= timeout_ns;
             let Some(left) = look(is_last)? else {
+                self.shared.waited_ns.set(run::now_ns());
                 return Ok(());
             };
             if is_last {

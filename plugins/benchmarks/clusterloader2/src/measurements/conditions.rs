@@ -1,8 +1,7 @@
 //! `WaitForGenericK8sObjects`: objects of any kind, by their conditions.
 
-use kperf_sdk::Failure;
-use kperf_sdk::benchmark::cluster::Kind;
-use serde_json::Value;
+use kperf_sdk::benchmark::prelude::*;
+use workload::tracked::capture;
 
 use super::{MINUTE, Selector};
 use crate::cl2::decode::Fields;
@@ -11,8 +10,7 @@ use crate::execute::{Execution, Followed, Left, Namespaces, Trouble};
 #[derive(Clone, Debug)]
 pub struct Wanted {
     kind: Kind,
-    /// Empty for all namespaces, and for cluster-scoped objects.
-    namespaces: Option<NamespaceRange>,
+    place: Place,
     labels: String,
     /// Conditions such as `Ready=True` that make an object count as done.
     done: Vec<String>,
@@ -23,13 +21,37 @@ pub struct Wanted {
     timeout_ns: u64,
 }
 
-/// `<prefix>-<first>` to `<prefix>-<last>`.
-#[derive(Clone, Debug)]
-struct NamespaceRange {
-    /// The prefix of the test's namespaces if `None`.
-    prefix: Option<String>,
-    first: u32,
-    last: u32,
+/// Where objects count.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Place {
+    /// Only objects without a namespace.
+    Cluster,
+    Everywhere,
+    /// `<prefix>-<first>` to `<prefix>-<last>`.
+    Range {
+        /// The prefix of the test's namespaces if `None`.
+        prefix: Option<String>,
+        first: u32,
+        last: u32,
+    },
+}
+
+impl Place {
+    fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
+        if !fields.has("namespaceRange") {
+            return Ok(Self::Cluster);
+        }
+        let range = fields.object("namespaceRange")?;
+        let mut range = Fields::of_params(&range, fields.path_of("namespaceRange"));
+        if range.boolean("allNamespaces")? == Some(true) {
+            return Ok(Self::Everywhere);
+        }
+        Ok(Self::Range {
+            prefix: range.string("prefix")?,
+            first: range.required("min", Fields::count)?,
+            last: range.required("max", Fields::count)?,
+        })
+    }
 }
 
 impl Wanted {
@@ -40,21 +62,11 @@ impl Wanted {
             "" => version,
             group => format!("{group}/{version}"),
         };
-        let range = fields.object("namespaceRange")?;
-        let mut range = Fields::of_map(&range, fields.path_of("namespaceRange"));
-        let namespaces = match (range.count("min")?, range.count("max")?) {
-            (Some(first), Some(last)) => Some(NamespaceRange {
-                prefix: range.string("prefix")?,
-                first,
-                last,
-            }),
-            _ => None,
-        };
         // `refreshInterval` has no effect, because a watch follows the objects.
         fields.take("refreshInterval");
         Ok(Self {
             kind: Kind::new(api_version, fields.required_string("objectResource")?),
-            namespaces,
+            place: Place::read(fields)?,
             labels: fields.string("labelSelector")?.unwrap_or_default(),
             done: fields.strings("successfulConditions")?,
             failed: fields.strings("failedConditions")?,
@@ -69,34 +81,45 @@ impl Wanted {
             labels: self.labels.clone(),
             ..Selector::default()
         };
-        let namespaces: Vec<String> = match &self.namespaces {
-            None => vec![String::new()],
-            Some(range) => {
-                let prefix = range
-                    .prefix
-                    .as_ref()
-                    .unwrap_or(&execution.shared.test.prefix);
-                let numbers = range.first..=range.last;
-                numbers.map(|number| format!("{prefix}-{number}")).collect()
+        let namespaces: Vec<String> = match &self.place {
+            Place::Cluster | Place::Everywhere => vec![String::new()],
+            Place::Range {
+                prefix,
+                first,
+                last,
+            } => {
+                let prefix = prefix.as_ref().unwrap_or(&execution.shared.test.prefix);
+                (*first..=*last)
+                    .map(|number| format!("{prefix}-{number}"))
+                    .collect()
             }
         };
         let objects = Followed::start(&selector, &Namespaces::only(namespaces), |scope| {
             Followed::present("WaitForGenericK8sObjects", self.kind.clone(), scope)
                 .capture("/status/conditions")
         })?;
-        let (least, what) = (self.least, &self.kind.kind);
+        let (least, is_of_cluster) = (self.least, self.place == Place::Cluster);
+        let what = match is_of_cluster {
+            true => format!("{} without a namespace", self.kind.kind),
+            false => self.kind.kind.clone(),
+        };
         let mut failed = 0;
         execution
             .wait(self.timeout_ns, |_| {
                 let (mut there, mut done) = (0, 0);
                 failed = 0;
                 objects.for_each_present(|object| {
-                    let conditions = object.captures.first().map_or("", String::as_str);
+                    if is_of_cluster && !object.namespace.is_empty() {
+                        return;
+                    }
                     there += 1;
-                    if has_one(conditions, &self.done) {
-                        done += 1;
-                    } else if has_one(conditions, &self.failed) {
-                        failed += 1;
+                    let is_wanted =
+                        |one: &String| self.done.contains(one) || self.failed.contains(one);
+                    // The object's first condition that is in either list decides.
+                    match of(object).find(is_wanted) {
+                        Some(one) if self.done.contains(&one) => done += 1,
+                        Some(_) => failed += 1,
+                        None => {}
                     }
                 });
                 let reached = match (&*self.done, &*self.failed) {
@@ -123,15 +146,11 @@ impl Wanted {
     }
 }
 
-/// True if `conditions`, a JSON list, has one of the `wanted` ones, which are written `Ready=True`.
-pub(super) fn has_one(conditions: &str, wanted: &[impl AsRef<str>]) -> bool {
-    let conditions: Vec<Value> = serde_json::from_str(conditions).unwrap_or_default();
-    let text = |condition: &Value, key: &str| {
-        let text = condition.get(key).and_then(Value::as_str);
-        text.unwrap_or_default().to_owned()
-    };
-    conditions.iter().any(|condition| {
-        let written = format!("{}={}", text(condition, "type"), text(condition, "status"));
-        wanted.iter().any(|wanted| wanted.as_ref() == written)
+/// The conditions that a tracker has captured as its first field, written `Ready=True`.
+pub(super) fn of(object: &Tracked) -> impl Iterator<Item = String> {
+    let conditions: Vec<Value> = serde_json::from_value(capture(object, 0)).unwrap_or_default();
+    conditions.into_iter().map(|condition| {
+        let text = |key: &str| condition.get(key).and_then(Value::as_str).unwrap_or("");
+        format!("{}={}", text("type"), text("status"))
     })
 }

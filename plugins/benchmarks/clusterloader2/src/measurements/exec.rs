@@ -47,9 +47,7 @@ impl Command {
             let program = run::Program::start(&self.words, true).map_err(|failure| {
                 Trouble::Step(format!("`{shown}` is not run: {}", failure.message))
             })?;
-            // Start the other programs of the step before waiting: one may be the client of another.
-            execution.pause(1).await?;
-            let end = program.wait(ms(self.timeout_ns))?;
+            let end = wait(&program, self.timeout_ns, execution).await?;
             if end.exit_code == 0 {
                 return Ok(());
             }
@@ -57,4 +55,23 @@ impl Command {
         }
         Err(Trouble::Step(format!("`{shown}` failed: {why}")))
     }
+}
+
+/// Waits for a program that has just started. Such a wait holds up everything else, and only it ends a program whose time
+/// is over, so the programs of a step are waited for in the order of their deadlines.
+async fn wait(
+    program: &run::Program,
+    timeout_ns: u64,
+    execution: &Execution<'_>,
+) -> Result<run::ProgramEnd, Failure> {
+    let deadlines = &execution.shared.program_deadlines_ns;
+    let own_ns = run::now_ns().saturating_add(timeout_ns);
+    deadlines.borrow_mut().push(own_ns);
+    // Start the other programs of the step before waiting: one may be the client of another.
+    execution.pause(1).await?;
+    while deadlines.borrow().iter().any(|ns| *ns < own_ns) {
+        execution.pause(1).await?;
+    }
+    deadlines.borrow_mut().retain(|ns| *ns != own_ns);
+    program.wait(ms(own_ns.saturating_sub(run::now_ns())))
 }

@@ -44,8 +44,9 @@ impl Task {
                 let (mut all, mut unfinished) = (0, Vec::new());
                 jobs.for_each_present(|job| {
                     all += 1;
-                    let conditions = job.captures.first().map_or("", String::as_str);
-                    if !conditions::has_one(conditions, &["Complete=True", "Failed=True"]) {
+                    if !conditions::of(job)
+                        .any(|one| matches!(&*one, "Complete=True" | "Failed=True"))
+                    {
                         unfinished.push(format!("{}/{}", job.namespace, job.name));
                     }
                 });

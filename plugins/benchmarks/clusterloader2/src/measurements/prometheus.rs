@@ -113,7 +113,7 @@ impl Task {
         fields: &mut Fields<'_>,
     ) -> Result<Option<Self>, Failure> {
         let is_enforced = fields.boolean("enableViolations")?.unwrap_or(false)
-            && fields.boolean("failureEnabled")?.unwrap_or(true);
+            && (method != "ContainerRestarts" || fields.boolean("failureEnabled")?.unwrap_or(true));
         let question = Question::read(method, verb, fields)?;
         Ok(match verb {
             "start" | "reset" => Some(Self::Start(question)),

@@ -1,4 +1,4 @@
-//! `SchedulingThroughput`: how many pods a second were scheduled.
+//! `SchedulingThroughput`: by how many a second the number of scheduled pods grows.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
@@ -10,7 +10,7 @@ use crate::summaries::SchedulingThroughput;
 
 #[derive(Clone, Debug)]
 pub enum Task {
-    /// Count the pods that are scheduled in each `interval_ns`.
+    /// Count the scheduled pods after each `interval_ns`.
     Start {
         selector: Selector,
         interval_ns: u64,
@@ -59,6 +59,11 @@ impl Task {
                 let options = |scope| {
                     TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
                         .milestone(Milestone::new("schedule").when(Check::exists("/spec/nodeName")))
+                        .milestone(
+                            Milestone::new("terminating")
+                                .when(Check::exists("/metadata/deletionTimestamp")),
+                        )
+                        .milestone(Milestone::new("deleted").on_deletion())
                 };
                 execution.started.scheduling_throughput.start(|| {
                     Ok(Followed {
@@ -83,16 +88,24 @@ fn gather(
     execution: &mut Execution<'_>,
 ) -> Result<(), Trouble> {
     let followed = execution.started.scheduling_throughput.take()?;
+    let since_start = |ns: u64| ns.saturating_sub(followed.start_ns);
+    let (length_ns, waited_ns) = (
+        since_start(run::now_ns()),
+        since_start(execution.shared.waited_ns.get()),
+    );
     followed.pods.catch_up("schedule")?;
     followed.pods.stop();
-    let mut moments = Vec::new();
+    let mut changes = Vec::new();
     followed.pods.for_each(|pod| {
-        // Pods that were scheduled before the start do not count.
-        let scheduled_ns = pod.stamps.first().map_or(0, |stamp| stamp.received_ns);
-        moments.extend(scheduled_ns.checked_sub(followed.start_ns));
+        let mut times = pod.stamps.iter().map(|stamp| stamp.received_ns);
+        let Some(scheduled_ns) = times.next().filter(|ns| *ns > 0) else {
+            return;
+        };
+        changes.push((since_start(scheduled_ns), 1));
+        let ended_ns = times.filter(|ns| *ns > 0).min();
+        changes.extend(ended_ns.map(|ns| (since_start(ns.max(scheduled_ns)), -1)));
     });
-    let length_ns = run::now_ns().saturating_sub(followed.start_ns);
-    let rates = rates(&moments, length_ns, followed.interval_ns);
+    let rates = rates(&changes, length_ns, waited_ns, followed.interval_ns);
     let summary = SchedulingThroughput {
         perc50: nearest_rank(&rates, 50),
         perc90: nearest_rank(&rates, 90),
@@ -118,7 +131,7 @@ fn gather(
             &labels,
         );
     }
-    if summary.max < threshold {
+    if threshold > 0.0 && summary.max < threshold {
         let message = format!(
             "{} pods a second were scheduled at most, {threshold} were to be",
             summary.max
@@ -128,18 +141,20 @@ fn gather(
     Ok(())
 }
 
-/// Pods a second in each interval, ascending. The unfinished last interval counts only if pods were scheduled in it.
-fn rates(moments: &[u64], length_ns: u64, interval_ns: u64) -> Vec<f64> {
-    let mut counts = vec![0_u32; (length_ns / interval_ns) as usize];
-    for moment in moments {
-        let interval = (moment / interval_ns) as usize;
-        if counts.len() <= interval {
-            counts.resize(interval + 1, 0);
-        }
-        if let Some(count) = counts.get_mut(interval) {
-            *count += 1;
+/// Growth a second in each whole interval, ascending. `changes` are those of the number of scheduled pods, with their times;
+/// pods that were there at the start count in the first interval.
+///
+/// ClusterLoader2's waits last up to 5 s longer than ours, in which it finishes another interval. So the unfinished last
+/// interval counts if a wait ended in it, at `waited_ns`, and pods were added.
+fn rates(changes: &[(u64, i32)], length_ns: u64, waited_ns: u64, interval_ns: u64) -> Vec<f64> {
+    let whole = length_ns / interval_ns;
+    let mut counts = vec![0; whole as usize + 1];
+    for (at_ns, change) in changes {
+        if let Some(count) = counts.get_mut((at_ns / interval_ns) as usize) {
+            *count += change;
         }
     }
+    counts.pop_if(|last| *last <= 0 || waited_ns <= whole * interval_ns);
     let seconds = interval_ns as f64 / 1e9;
     let mut rates: Vec<f64> = counts
         .iter()
@@ -161,10 +176,15 @@ mod tests {
 
     #[test]
     fn pods_are_counted_by_interval_from_the_start_on() {
-        let moments = [6, 8, 8, 9, 16].map(|second| second * SEC);
-        assert_eq!(rates(&moments, 14 * SEC, 5 * SEC), [0.0, 0.0, 0.2, 0.8]);
-        assert_eq!(rates(&moments[..4], 24 * SEC, 10 * SEC), [0.0, 0.4]);
-        assert!(rates(&[], 4 * SEC, 5 * SEC).is_empty());
+        let rates = |changes: &[(u64, i32)], length, waited| {
+            let changes: Vec<_> = changes.iter().map(|(at, by)| (at * SEC, *by)).collect();
+            rates(&changes, length * SEC, waited * SEC, 5 * SEC)
+        };
+        let changes = [(0, 5), (6, 20), (8, -20), (11, -5), (16, 10)];
+        assert_eq!(rates(&changes, 17, 0), [-1.0, 0.0, 1.0]);
+        assert_eq!(rates(&changes, 17, 14), [-1.0, 0.0, 1.0]);
+        assert_eq!(rates(&changes, 17, 17), [-1.0, 0.0, 1.0, 2.0]);
+        assert!(rates(&[], 4, 3).is_empty());
         assert_eq!(nearest_rank(&[0.2, 0.4, 0.6], 50), 0.4);
         assert_eq!(nearest_rank(&[], 99), 0.0);
     }

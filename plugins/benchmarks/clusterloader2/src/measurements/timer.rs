@@ -7,6 +7,7 @@ use kperf_sdk::benchmark::run;
 use workload::label;
 
 use crate::cl2::decode::Fields;
+use crate::cl2::test::Test;
 use crate::execute::{Execution, Trouble};
 use crate::summaries::{DataItem, PerfData};
 
@@ -22,6 +23,16 @@ pub enum Task {
 pub(crate) struct Timers {
     started_ns: BTreeMap<String, u64>,
     lengths_ns: BTreeMap<String, u64>,
+}
+
+/// Says before the test that its timers will show less than ClusterLoader2's.
+pub(crate) fn note_shorter_waits(test: &Test) {
+    let has = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
+    if has("Timer") && has("WaitFor") {
+        let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 looks only every 5 s (30 s for nodes \
+                       and generic objects), and its times are longer by up to that for each wait";
+        run::report_finding("info", "measured-otherwise", message);
+    }
 }
 
 impl Task {

@@ -23,7 +23,9 @@ fn a_document_is_rendered_and_parsed() {
         notes[1],
         "twice.yaml, when rendered: line 2, column 11: b: the key \"c\" stands there twice; the last one counts"
     );
-    assert!(sources.document("two.yaml", &more, &mut notes).is_err());
+    let (document, _) = sources.document("two.yaml", &more, &mut notes).unwrap();
+    assert_eq!(document, json!({"a": 1}));
+    assert!(notes[2].contains("the first one counts"), "{notes:?}");
     let error = sources
         .document("none.yaml", &more, &mut notes)
         .unwrap_err();

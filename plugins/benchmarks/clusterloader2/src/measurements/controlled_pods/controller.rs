@@ -80,6 +80,13 @@ impl Controller {
     fn missing(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
         if kind == "Job" {
             // The status of a Job has no `observedGeneration`. Pods that have succeeded are done, not missing.
+            let active = self.status("active");
+            if active > self.parallelism {
+                return Some(format!(
+                    "{active} pods are there, {} shall be",
+                    self.parallelism
+                ));
+            }
             let desired = self
                 .completions
                 .map_or(self.parallelism, |all| all.min(self.parallelism));

@@ -76,6 +76,8 @@ fn a_daemon_set_and_a_job_count_otherwise() {
     };
     assert_eq!(job(json!({"ready": 2, "succeeded": 1})), None);
     assert!(job(json!({"ready": 2})).unwrap().contains("2 of 3"));
+    let scaled_down = job(json!({"active": 8, "ready": 8}));
+    assert_eq!(scaled_down.unwrap(), "8 pods are there, 5 shall be");
 }
 
 #[test]
