@@ -133,10 +133,16 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
     if has("queries") || has("thresholdExpectations") || text.lines().any(is_rule) {
         return Ok(FileKind::Rules);
     }
+    if text.lines().next().is_some_and(is_aks_header) {
+        bail!(
+            "{shown} is a table of audit events: export them as JSON, with `az monitor log-analytics query … | jq -c '.[]'`"
+        );
+    }
     if let Some(log) = log(&text) {
         return Ok(FileKind::Workload(log));
     }
-    if text.contains("\"auditID\"") || text.contains("\"io.k8s.") {
+    let words = ["\"auditID\"", "\"AuditId\"", "\"io.k8s."];
+    if words.iter().any(|word| text.contains(word)) {
         let each = if has("items") {
             ".items[]"
         } else if text.trim_start().starts_with('[') {
@@ -309,6 +315,12 @@ fn is_event(line: &str) -> bool {
     ]
     .iter()
     .any(|words| words.iter().all(|word| line.contains(word)))
+}
+
+/// The first line of `AKSAudit` from Azure's Log Analytics, exported as CSV.
+fn is_aks_header(line: &str) -> bool {
+    let has = |name| line.split(',').any(|one| one.trim_matches('"') == name);
+    has("AuditId") && has("RequestUri")
 }
 
 /// True if a configuration of the plugin is also the file of a tool that reads YAML as Kubernetes does.

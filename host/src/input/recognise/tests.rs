@@ -8,6 +8,8 @@ fn only_what_stands_at_the_edge_is_a_key() {
     assert!(is_event(
         r#""message": "{\"auditID\":\"a\",\"requestURI\":\"/a\"}","#
     ));
+    assert!(is_aks_header(r#"TimeGenerated,"AuditId",Stage,RequestUri"#));
+    assert!(!is_aks_header(r#"{"AuditId":"a","RequestUri":"/a"}"#));
     assert_eq!(keys("{\"jobs\": []}"), ["jobs"]);
     assert_eq!(keys("{name: x, steps: [{name: y}]}\n"), ["name", "steps"]);
     assert_eq!(keys("{\"a\": 1}\n{\"b\": 1}\n"), ["a"]);

@@ -3,13 +3,15 @@
 use std::{io::BufRead as _, vec::IntoIter};
 
 use kperf_sdk::{Failure, data::File};
-use memchr::memchr2;
+use memchr::{memchr2, memmem};
 
-use crate::wrapped;
+use crate::wrapped::Events;
 
 /// Maximum number of bytes that are kept of a line: more than an API server takes for an object, and little for a
 /// plugin's memory.
 const MAX_LINE_BYTES: usize = 16 << 20;
+/// Firehose joins a whole file of records without line breaks. After this many bytes, a line ends with its next record.
+const LONG_LINE_BYTES: usize = 256 << 10;
 
 pub(crate) struct Lines {
     file: File,
@@ -21,7 +23,11 @@ pub(crate) struct Lines {
     /// Bytes read so far.
     pub(crate) bytes: u64,
     /// Zero bytes read so far. `copytruncate` of logrotate leaves them in place of the earlier log.
-    pub(crate) zero_bytes: u64,
+    zero_bytes: u64,
+    /// Bytes so far that were beyond [`MAX_LINE_BYTES`].
+    excess_bytes: u64,
+    /// Cut events so far in lines that have whole ones, too. Other lines count as unreadable.
+    cut_events: u64,
 }
 
 impl Lines {
@@ -34,6 +40,8 @@ impl Lines {
             events: Vec::new().into_iter(),
             bytes: 0,
             zero_bytes: 0,
+            excess_bytes: 0,
+            cut_events: 0,
         })
     }
 
@@ -46,7 +54,11 @@ impl Lines {
                 std::mem::swap(&mut self.line, &mut self.before);
                 return Ok(None);
             }
-            self.events = wrapped::events(&self.line).into_iter();
+            let events = Events::of(&self.line);
+            if !events.whole.is_empty() {
+                self.cut_events += events.cut as u64;
+            }
+            self.events = events.whole.into_iter();
         }
         if let Some(event) = self.events.next() {
             self.line = event.into_bytes();
@@ -69,10 +81,15 @@ impl Lines {
                 self.zero_bytes += zeros as u64;
                 continue;
             }
-            let end = memchr2(b'\n', 0, page);
+            let mut end = memchr2(b'\n', 0, page);
+            if self.line.len() >= LONG_LINE_BYTES {
+                let next_record = memmem::find(page, b"}{\"").map(|at| at + 1);
+                end = end.into_iter().chain(next_record).min();
+            }
             let part = page.get(..end.unwrap_or(page.len())).unwrap_or(page);
             let kept = part.len().min(MAX_LINE_BYTES - self.line.len());
             self.line.extend(part.get(..kept).unwrap_or_default());
+            self.excess_bytes += (part.len() - kept) as u64;
             let used = part.len() + usize::from(page.get(part.len()) == Some(&b'\n'));
             self.file.consume(used);
             self.bytes += used as u64;
@@ -80,6 +97,16 @@ impl Lines {
                 return Ok(true);
             }
         }
+    }
+
+    /// What was skipped so far, and how much of each.
+    pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let all = [
+            ("events that are cut", self.cut_events),
+            ("bytes beyond the first 16 MiB of a line", self.excess_bytes),
+            ("zero bytes", self.zero_bytes),
+        ];
+        all.into_iter().filter(|(_, count)| *count > 0)
     }
 
     pub(crate) fn last(&self) -> &[u8] {

@@ -22,7 +22,6 @@ use crate::{
 /// Maximum number of kinds of requests known at the start. The host takes 10 000 templates: the others are for kinds
 /// that come later, and for the request for the resource version.
 pub(crate) const MAX_SHAPES: usize = 9_900;
-const UNREADABLE: LeftOut = "lines that cannot be read";
 /// Maximum number of requests that are read ahead, and maximum size of their bodies in bytes. If lines are further out of
 /// order, some requests are sent later than recorded.
 const MOST_AHEAD: (usize, usize) = (100_000, 64 << 20);
@@ -94,18 +93,38 @@ struct Found {
     /// Requests other than watches.
     requests: u64,
     watches: u64,
-    /// Number of requests whose query is missing in the log.
-    lacks_query: u64,
+    /// Time of the earliest entry of Cloud Logging; `None` in other logs.
+    gke_since_ns: Option<u64>,
     left_out: BTreeMap<LeftOut, u64>,
     newest_ns: u64,
     last_ns: u64,
     /// The longest time by which a line started before an earlier one.
     disorder: Duration,
+    /// Time at which the previous line was written.
+    previous_ns: u64,
+    /// Numbers of lines that were written later, and earlier, than the previous one.
+    rises: u64,
+    falls: u64,
 }
 
 impl Found {
     fn leave_out(&mut self, why: LeftOut) {
         *self.left_out.entry(why).or_default() += 1;
+    }
+
+    fn add_time(&mut self, record: &Record<'_>) {
+        let ns = record.end_ns;
+        self.last_ns = self.last_ns.max(ns);
+        self.rises += u64::from(ns > self.previous_ns);
+        self.falls += u64::from(ns < self.previous_ns);
+        self.previous_ns = ns;
+        if record.is_of_gke {
+            self.gke_since_ns = Some(self.gke_since_ns.map_or(ns, |since| since.min(ns)));
+        }
+    }
+
+    fn is_newest_first(&self) -> bool {
+        self.falls > 2 * self.rises
     }
 
     fn add(&mut self, start_ns: u64) {
@@ -121,7 +140,8 @@ impl Found {
 
     /// A warning if some requests cannot be sent at their times.
     fn disorder(&self) -> Option<String> {
-        (self.disorder > FAR).then(|| {
+        // A log that is newest first is refused unless all of it can be sorted.
+        (self.disorder > FAR && !self.is_newest_first()).then(|| {
             format!(
                 "lines are up to {} s out of order: put the logs of several servers together by time",
                 self.disorder.as_secs()
@@ -209,13 +229,26 @@ impl Log {
             log.read()?;
             lines += 1;
         }
+        if log.found.is_newest_first() && !log.is_read {
+            return Err(Failure::invalid_config(
+                "log",
+                format!(
+                    "{} has its newest lines first and is too long to be sorted: export it oldest first (`gcloud logging read \
+                     --order=asc`), or reverse it with `tac`",
+                    log.rules.log
+                ),
+            ));
+        }
+        log.watches.last_ns = log.found.last_ns;
         // Once the whole log is read, count its end as a place behind the last line.
         let end = log.lines.bytes + watches_ahead + u64::from(log.is_read);
         log.watches.read(&log.rules, end, u64::MAX)?;
         let other = log.waiting.peek().map(|Reverse(first)| first.place.0);
         let since_ns = other.map_or(0, |other| other.saturating_sub(OLDER_NS));
         let firsts = other.into_iter().chain(log.watches.first_since(since_ns));
-        log.first_ns = firsts.min().unwrap_or_default();
+        let first_ns = firsts.min().unwrap_or(log.found.last_ns);
+        // Cloud Logging has no start for watches that are older than the log.
+        log.first_ns = first_ns.max(log.found.gke_since_ns.unwrap_or_default());
         log.now_ns = log.first_ns;
         Ok(log)
     }
@@ -290,21 +323,19 @@ impl Log {
             self.is_read = true;
             return Ok(());
         };
-        let mut record = match Record::read(line) {
+        let mut record = match Record::of_line(line) {
             Ok(Some(record)) => record,
             Ok(None) => return Ok(()),
-            Err(()) => {
-                self.found.leave_out(UNREADABLE);
+            Err(why) => {
+                self.found.leave_out(why);
                 return Ok(());
             }
         };
-        self.found.last_ns = self.found.last_ns.max(record.end_ns);
+        self.found.add_time(&record);
         if record.is_open {
             return Ok(());
         }
-        let request = self.rules.request(&mut record);
-        self.found.lacks_query += u64::from(record.lacks_query && request.is_ok());
-        match request {
+        match self.rules.request(&mut record) {
             Err(why) => self.found.leave_out(why),
             Ok(_) if record.verb == "watch" => self.found.watches += 1,
             Ok(request) => {
@@ -350,15 +381,13 @@ impl Log {
         if let Some(disorder) = disorder {
             text.push_str(&format!("; {disorder}"));
         }
-        if self.found.lacks_query > 0 {
-            text.push_str(&format!(
-                "; Cloud Logging has no queries: {} requests are sent without selectors, limits and resource versions",
-                self.found.lacks_query
-            ));
+        if self.found.gke_since_ns.is_some() {
+            text.push_str(
+                "; Cloud Logging has no queries: requests are sent without selectors, limits and resource versions",
+            );
         }
-        let zero_bytes =
-            (self.lines.zero_bytes > 0).then_some((&"zero bytes", &self.lines.zero_bytes));
-        for (number, (what, count)) in left_out.iter().chain(zero_bytes).enumerate() {
+        let left_out = left_out.iter().map(|(what, count)| (*what, *count));
+        for (number, (what, count)) in left_out.chain(self.lines.skipped()).enumerate() {
             text.push_str(if number == 0 { "; left out: " } else { ", " });
             text.push_str(&format!("{count} {what}"));
         }

@@ -5,9 +5,15 @@ use std::borrow::Cow;
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 
+use crate::request::{LeftOut, Place};
+
+const UNREADABLE: LeftOut = "lines that cannot be read";
+const OTHER_SERVICES: LeftOut = "entries of other Google services";
+
 #[derive(Debug)]
 pub struct Record<'a> {
-    /// Start of the request in nanoseconds. The log decides from when they count.
+    /// Start of the request in nanoseconds. The log decides from when they count. 0 for the end of a watch in
+    /// Cloud Logging, which does not repeat the start.
     pub start_ns: u64,
     pub end_ns: u64,
     /// True if the answer had only begun, and a later event has its end.
@@ -18,8 +24,8 @@ pub struct Record<'a> {
     pub verb: Cow<'a, str>,
     /// Path and query.
     pub uri: Cow<'a, str>,
-    /// True if the log has only paths, without queries.
-    pub lacks_query: bool,
+    /// True for an entry of Cloud Logging, which has only one time, and no query.
+    pub is_of_gke: bool,
     /// The body as JSON.
     pub body: Option<Cow<'a, str>>,
     /// A [`User`] as JSON: the one whose rights the server checked.
@@ -75,18 +81,27 @@ impl<'a> Record<'a> {
     /// Reads a line; `Ok(None)` if it says nothing new about a request.
     #[expect(clippy::result_unit_err, reason = "there is one way to be unreadable")]
     pub fn read(line: &'a [u8]) -> Result<Option<Self>, ()> {
+        Self::of_line(line).map_err(drop)
+    }
+
+    pub(crate) fn of_line(line: &'a [u8]) -> Result<Option<Self>, LeftOut> {
         let line = line.trim_ascii();
         if line.starts_with(b"{") {
-            return match serde_json::from_slice(line) {
-                Ok(event) => Self::of_event(event),
-                Err(_) => Self::of_gke(&serde_json::from_slice(line).map_err(drop)?).ok_or(()),
-            };
+            if let Ok(event) = serde_json::from_slice(line) {
+                return Self::of_event(event).map_err(|()| UNREADABLE);
+            }
+            let entry: Value = serde_json::from_slice(line).or(Err(UNREADABLE))?;
+            let service = entry.pointer("/protoPayload/serviceName");
+            if service.is_some_and(|service| service != "k8s.io") {
+                return Err(OTHER_SERVICES);
+            }
+            return Self::of_gke(&entry).map(Some).ok_or(UNREADABLE);
         }
-        let line = std::str::from_utf8(line).map_err(drop)?;
+        let line = std::str::from_utf8(line).or(Err(UNREADABLE))?;
         if line.is_empty() || line.starts_with('#') {
             return Ok(None);
         }
-        Self::of_trace(line).map(Some).ok_or(())
+        Self::of_trace(line).map(Some).ok_or(UNREADABLE)
     }
 
     fn of_event(event: Event<'a>) -> Result<Option<Self>, ()> {
@@ -104,7 +119,7 @@ impl<'a> Record<'a> {
             id: event.audit_id,
             verb: event.verb,
             uri: event.request_uri,
-            lacks_query: false,
+            is_of_gke: false,
             body: event.request_object.and_then(object),
             user: event.impersonated_user.or(event.user).and_then(object),
         }))
@@ -112,35 +127,36 @@ impl<'a> Record<'a> {
 
     /// Reads an entry of Google's Cloud Logging. GKE names the method like `io.k8s.apps.v1.deployments.list`, and the
     /// resource like `apps/v1/namespaces/default/deployments`, with `core` for the group without a name.
-    fn of_gke(entry: &Value) -> Option<Option<Self>> {
+    fn of_gke(entry: &Value) -> Option<Self> {
         let text = |path| entry.pointer(path).and_then(Value::as_str);
-        let (_, verb) = text("/protoPayload/methodName")?.rsplit_once('.')?;
-        let (group, path) = text("/protoPayload/resourceName")?.split_once('/')?;
-        let uri = match group {
-            "core" => format!("/api/{path}"),
-            group => format!("/apis/{group}/{path}"),
+        let (kind, verb) = text("/protoPayload/methodName")?.rsplit_once('.')?;
+        let resource = text("/protoPayload/resourceName")?;
+        let uri = match resource.split_once('/') {
+            // Requests that are not about objects have their path as resource: `readyz`, `apis/apps/v1`.
+            _ if kind == "io.k8s" => format!("/{}", resource.trim_start_matches('/')),
+            Some(("core", path)) => uri_of(verb, &format!("/api/{path}")),
+            Some(_) => uri_of(verb, &format!("/apis/{resource}")),
+            None => return None,
         };
         let time_ns = rfc3339::unix_ns(text("/timestamp")?)?;
         // Watches and other long requests have one entry for their beginning and one for their end.
         let operation = &entry["operation"];
         let (is_begin, is_end) = (operation["first"] == true, operation["last"] == true);
-        if verb == "watch" && is_end && !is_begin {
-            return Some(None);
-        }
+        let ends_watch = verb == "watch" && is_end && !is_begin;
         let user = text("/protoPayload/authenticationInfo/principalEmail");
-        Some(Some(Self {
-            start_ns: time_ns,
+        Some(Self {
+            start_ns: if ends_watch { 0 } else { time_ns },
             end_ns: time_ns,
             is_open: is_begin && !is_end,
             id: text("/operation/id").unwrap_or_default().to_owned().into(),
             verb: verb.to_owned().into(),
             uri: uri.into(),
-            lacks_query: true,
+            is_of_gke: true,
             body: entry
                 .pointer("/protoPayload/request")
                 .map(|body| body.to_string().into()),
             user: user.map(|user| json!({"username": user}).to_string().into()),
-        }))
+        })
     }
 
     fn of_trace(line: &'a str) -> Option<Self> {
@@ -170,13 +186,28 @@ impl<'a> Record<'a> {
             id: Cow::Borrowed(""),
             verb: Cow::Borrowed(verb),
             uri: Cow::Borrowed(uri),
-            lacks_query: false,
+            is_of_gke: false,
             body: Some(body.trim_ascii())
                 // Other tools write further columns, such as the status code.
                 .filter(|body| body.starts_with(['{', '[']))
                 .map(Cow::Borrowed),
             user: None,
         })
+    }
+}
+
+/// Path and query of a request about a resource. GKE names the object even if the request went to its collection.
+fn uri_of(verb: &str, path: &str) -> String {
+    let place = Place::of(path);
+    let is_object = !place.is_collection && place.subresource.is_empty();
+    match (verb, path.rsplit_once('/').filter(|_| is_object)) {
+        ("create", Some((all, _))) => all.to_owned(),
+        ("list", Some((all, name))) => format!("{all}?fieldSelector=metadata.name%3D{name}"),
+        ("watch", Some((all, name))) => {
+            format!("{all}?fieldSelector=metadata.name%3D{name}&watch=true")
+        }
+        ("watch", None) => format!("{path}?watch=true"),
+        _ => path.to_owned(),
     }
 }
 

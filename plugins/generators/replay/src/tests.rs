@@ -204,9 +204,37 @@ fn what_cloud_logging_does_not_have_is_said() {
     assert_eq!(all(&opened), [(100, "GET /api/v1/pods".to_owned())]);
     let (_, said) = testing::logs().remove(0);
     assert!(
-        said.contains("1 requests are sent without selectors"),
+        said.contains("requests are sent without selectors"),
         "{said}"
     );
+}
+
+#[test]
+fn watches_of_cloud_logging_last_from_one_entry_to_the_other() {
+    let entry = |second: u32, resource: &str, half: &str| {
+        let entry = json!({
+            "protoPayload": {"methodName": format!("io.k8s.core.v1.{resource}.watch"), "resourceName": format!("core/v1/{resource}")},
+            "operation": {"id": resource, half: true},
+            "timestamp": format!("2026-01-02T03:04:0{second}Z"),
+        });
+        format!("{entry}\n")
+    };
+    let mut log = [
+        entry(1, "pods", "first"),
+        entry(2, "services", "first"),
+        entry(3, "pods", "last"),
+        entry(5, "nodes", "last"),
+    ];
+    let expected = [
+        (100, "GET /api/v1/nodes?watch=true 4s"),
+        (100, "GET /api/v1/pods?watch=true 2s"),
+        (1100, "GET /api/v1/services?watch=true 3s"),
+    ];
+    for _ in ["oldest first", "newest first"] {
+        let sent = all(&open(&log.concat(), json!({})).unwrap());
+        assert_eq!(sent, expected.map(|(ms, what)| (ms, what.to_owned())));
+        log.reverse();
+    }
 }
 
 #[test]

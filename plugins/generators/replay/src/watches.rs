@@ -28,8 +28,10 @@ pub(crate) struct Watches {
     known: BTreeMap<Key, Watch>,
     /// Watches that were sent before the log showed their end.
     sent: BTreeSet<Key>,
+    /// Starts of the open watches of Cloud Logging, by their ids.
+    starts_ns: BTreeMap<String, u64>,
     /// The latest time in the log so far.
-    last_ns: u64,
+    pub(crate) last_ns: u64,
     /// Number of watches so far, used as id for those without one.
     count: u64,
     is_read: bool,
@@ -54,6 +56,7 @@ impl Watches {
             word: Finder::new("watch"),
             known: BTreeMap::new(),
             sent: BTreeSet::new(),
+            starts_ns: BTreeMap::new(),
             last_ns: 0,
             count: 0,
             is_read: false,
@@ -88,6 +91,18 @@ impl Watches {
                 "" => format!("{:020}", self.count),
                 id => id.to_owned(),
             };
+            if record.is_of_gke {
+                // Each of a watch's two entries has only its own time. The end comes first if the log is newest first.
+                if !record.is_open {
+                    record.start_ns = self.starts_ns.remove(&id).unwrap_or(record.start_ns);
+                } else if let Some(ended) = self.known.remove(&(0, id.clone()))
+                    && let End::At(end_ns) = ended.end
+                {
+                    (record.end_ns, record.is_open) = (end_ns, false);
+                } else {
+                    self.starts_ns.insert(id.clone(), record.start_ns);
+                }
+            }
             let key = (record.start_ns, id);
             let end = if record.is_open {
                 End::Open(asked_end(&record))

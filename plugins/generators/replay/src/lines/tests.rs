@@ -7,7 +7,7 @@ fn lines(log: impl Into<Vec<u8>>) -> (Vec<usize>, u64) {
     while let Some(line) = lines.next().unwrap() {
         lengths.push(line.len());
     }
-    (lengths, lines.zero_bytes)
+    (lengths, lines.skipped().map(|(_, count)| count).sum())
 }
 
 #[test]
@@ -21,5 +21,12 @@ fn zero_bytes_end_lines_and_are_counted() {
 #[test]
 fn of_a_line_without_end_only_the_beginning_is_kept() {
     let log = [&vec![b'a'; MAX_LINE_BYTES + 9], &b"\nb\n"[..]].concat();
-    assert_eq!(lines(log).0, [MAX_LINE_BYTES, 1]);
+    assert_eq!(lines(log), (vec![MAX_LINE_BYTES, 1], 9));
+}
+
+#[test]
+fn records_without_line_breaks_are_read_however_many_they_are() {
+    let record = format!(r#"{{"requestURI":"/{}"}}"#, "a".repeat(10_000));
+    let count = MAX_LINE_BYTES / 9_000;
+    assert_eq!(lines(record.repeat(count)), (vec![record.len(); count], 0));
 }

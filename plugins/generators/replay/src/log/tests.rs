@@ -1,5 +1,25 @@
 use super::*;
 
+fn rules(log: &str) -> Rules {
+    Rules {
+        log: log.to_owned(),
+        rename: Rename::default(),
+        writes: false,
+        impersonate: false,
+    }
+}
+
+#[test]
+fn a_log_that_is_newest_first_is_sorted_or_refused() {
+    let lines = (0..20).rev().map(|n| format!("{n}00 GET /readyz\n"));
+    kperf_sdk::testing::file("log", lines.collect::<String>());
+    let open = |most| Log::ahead(rules("log"), (most, 1 << 20), 0);
+    let summary = open(30).unwrap().summary();
+    assert_eq!(summary, "log: 20 requests in 1900.0 s, 0 of them watches");
+    let refusal = open(10).err().unwrap().message;
+    assert!(refusal.contains("--order=asc"), "{refusal}");
+}
+
 #[test]
 fn a_log_that_is_longer_than_what_is_read_ahead_is_sent_to_its_end() {
     // Nine of ten lines are left out.
@@ -8,13 +28,7 @@ fn a_log_that_is_longer_than_what_is_read_ahead_is_sent_to_its_end() {
         _ => format!("{n} POST /api/v1/pods\n"),
     };
     kperf_sdk::testing::file("long.txt", (0..10_000).map(line).collect::<String>());
-    let rules = Rules {
-        log: "long.txt".to_owned(),
-        rename: Rename::default(),
-        writes: false,
-        impersonate: false,
-    };
-    let mut log = Log::ahead(rules, (3, 1 << 20), 0).unwrap();
+    let mut log = Log::ahead(rules("long.txt"), (3, 1 << 20), 0).unwrap();
     assert!(!log.is_read());
     assert!(log.summary().contains("3 requests in its first"));
     let mut times = Vec::new();

@@ -36,35 +36,35 @@ fn rows_of_log_analytics_are_events() {
 }
 
 #[test]
-fn entries_of_cloud_logging_have_the_path_alone() {
-    let entry = |method: &str, resource: &str, operation: &str| {
-        format!(
-            r#"{{"protoPayload":{{"@type":"type.googleapis.com/google.cloud.audit.AuditLog","authenticationInfo":{{"principalEmail":"me"}},"methodName":"io.k8s.{method}","resourceName":"{resource}","serviceName":"k8s.io"}},"timestamp":"2026-01-02T03:04:05Z","operation":{{"id":"a","producer":"k8s.io"{operation}}}}}"#
-        )
+fn entries_of_cloud_logging_become_the_requests_that_were_made() {
+    let entry = |service: &str, method: &str, resource: &str| {
+        let payload =
+            json!({"serviceName": service, "methodName": method, "resourceName": resource});
+        json!({"protoPayload": payload, "timestamp": "2026-01-02T03:04:05Z"}).to_string()
     };
-    let both = r#","first":true,"last":true"#;
-    let list = entry("core.v1.pods.list", "core/v1/namespaces/a/pods", both);
-    let list = Record::read(list.as_bytes()).unwrap().unwrap();
+    for row in [
+        "io.k8s.core.v1.pods.list core/v1/namespaces/a/pods /api/v1/namespaces/a/pods",
+        "io.k8s.core.v1.nodes.list core/v1/nodes/b /api/v1/nodes?fieldSelector=metadata.name%3Db",
+        "io.k8s.apps.v1.deployments.watch apps/v1/deployments /apis/apps/v1/deployments?watch=true",
+        "io.k8s.core.v1.nodes.watch core/v1/nodes/b /api/v1/nodes?fieldSelector=metadata.name%3Db&watch=true",
+        "io.k8s.core.v1.namespaces.create core/v1/namespaces/a /api/v1/namespaces",
+        "io.k8s.core.v1.pods.create core/v1/namespaces/a/pods/b /api/v1/namespaces/a/pods",
+        "io.k8s.core.v1.pods.create core/v1/namespaces/a/pods /api/v1/namespaces/a/pods",
+        "io.k8s.core.v1.pods.binding.create core/v1/namespaces/a/pods/b/binding /api/v1/namespaces/a/pods/b/binding",
+        "com.example.v1.things.get example.com/v1/things/b /apis/example.com/v1/things/b",
+        "io.k8s.get readyz /readyz",
+        "io.k8s.get apis/apps/v1 /apis/apps/v1",
+    ] {
+        let words: Vec<&str> = row.split(' ').collect();
+        let line = entry("k8s.io", words[0], words[1]);
+        let record = Record::read(line.as_bytes()).unwrap().unwrap();
+        assert_eq!(record.uri, words[2]);
+    }
+    let other = entry("compute.googleapis.com", "v1.disks.list", "projects/a");
     assert_eq!(
-        (&*list.verb, &*list.uri),
-        ("list", "/api/v1/namespaces/a/pods")
+        Record::of_line(other.as_bytes()).err(),
+        Some(OTHER_SERVICES)
     );
-    assert!(list.lacks_query && !list.is_open);
-    let watch = |operation| {
-        entry(
-            "apps.v1.deployments.watch",
-            "apps/v1/deployments",
-            operation,
-        )
-    };
-    let begun = watch(r#","first":true"#);
-    let begun = Record::read(begun.as_bytes()).unwrap().unwrap();
-    assert_eq!(
-        (&*begun.uri, begun.is_open),
-        ("/apis/apps/v1/deployments", true)
-    );
-    let ended = watch(r#","last":true"#);
-    assert!(Record::read(ended.as_bytes()).unwrap().is_none());
 }
 
 #[test]

@@ -8,7 +8,7 @@ fn request(verb: &str, uri: &str, body: Option<&str>) -> Result<Request, LeftOut
         id: "".into(),
         verb: verb.into(),
         uri: uri.into(),
-        lacks_query: false,
+        is_of_gke: false,
         body: body.map(Into::into),
         user: None,
     };

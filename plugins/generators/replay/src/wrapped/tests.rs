@@ -2,9 +2,19 @@ use serde_json::json;
 
 use super::*;
 
+fn events(line: &[u8]) -> Vec<String> {
+    Events::of(line).whole
+}
+
+fn event(id: u32, stage: &str) -> String {
+    format!(
+        r#"{{"kind":"Event","apiVersion":"audit.k8s.io/v1","auditID":"{id}","stage":"{stage}","requestURI":"/a","user":{{"username":"é"}},"verb":"get"}}"#
+    )
+}
+
 #[test]
 fn an_event_is_found_in_what_stands_around_it() {
-    let event = r#"{"auditID":"a \"b\"","requestURI":"/api/v1/pods?a={}","stage":"Panic"}"#;
+    let event = r#"{"userAgent":"a \"b\"","requestURI":"/api/v1/pods?a={}","stage":"Panic"}"#;
     let text = json!(event).to_string();
     let other = r#"{"requestURI":"/readyz"}"#;
     for (line, count) in [
@@ -14,6 +24,10 @@ fn an_event_is_found_in_what_stands_around_it() {
         (format!("master-0 {event}"), 1),
         (format!("2026-03-02T09:00:00.000Z {event}"), 1),
         (format!("2026-03-02T09:00:00.0Z stdout F {event}"), 1),
+        // From Splunk.
+        (format!(r#"{{"_raw":{text},"requestURI":"/a"}}"#), 1),
+        // From Loki's `logcli`.
+        (format!(r#"2026-03-02T09:00:00Z {{job="a"}} {event}"#), 1),
         (format!(r#"{{"log":{text},"stream":"stdout"}}"#), 1),
         // From CloudWatch: subscriptions, and lines of `aws logs filter-log-events`.
         (
@@ -49,4 +63,35 @@ fn an_event_is_found_in_what_stands_around_it() {
     }
     let deep = format!("{}{other}{}", "[".repeat(100), "]".repeat(100));
     assert!(events(format!("{{\"a\":{deep}}}").as_bytes()).is_empty());
+}
+
+#[test]
+fn an_event_that_a_record_has_twice_is_one() {
+    let (begun, ended) = (event(1, "ResponseStarted"), event(1, "ResponseComplete"));
+    let line = format!(r#"{{"log":{},"parsed":[{begun},{ended}]}}"#, json!(begun));
+    assert_eq!(events(line.as_bytes()), [begun, ended]);
+}
+
+#[test]
+fn a_cut_event_is_counted_and_hides_no_other() {
+    let [first, second, third] = [1, 2, 3].map(|id| event(id, "Panic"));
+    assert_eq!(events(format!("{first}\t{second}").as_bytes()).len(), 2);
+    let known = second.find("v1").unwrap();
+    for end in known..second.len() {
+        let cut = &second.as_bytes()[..end];
+        let glued = [first.as_bytes(), cut, third.as_bytes()].concat();
+        let record = json!({"logEvents": [first, String::from_utf8_lossy(cut), third]});
+        for line in [glued, record.to_string().into_bytes()] {
+            let found = Events::of(&line);
+            assert_eq!(found.whole, [&*first, &*third], "{end}");
+            assert_eq!(found.cut, 1, "{end}");
+        }
+    }
+}
+
+#[test]
+fn objects_without_an_end_take_linear_time() {
+    for open in ["{\"requestURI\":", "{\"requestURI\":\n", "\"{requestURI"] {
+        assert!(events(open.repeat(100_000).as_bytes()).is_empty());
+    }
 }
