@@ -1,11 +1,9 @@
 //! kperf's `patch`: patches random objects `<name>-0` to `<name>-<keySpaceSize - 1>`.
 //!
-//! A server writes nothing if a patch changes nothing. With one body, as in kperf, each object is written once.
+//! A server writes nothing if a patch changes nothing. A fixed body, as in kperf, writes each object once, unless
+//! another body sets the same field to another value.
 
-use std::{
-    cell::RefCell,
-    collections::{BTreeMap, BTreeSet},
-};
+use std::{cell::RefCell, collections::BTreeMap};
 
 use kperf_sdk::{generator::prelude::*, random::digest};
 use kube_requests::{KeySpace, Resource, base_query};
@@ -52,8 +50,8 @@ struct Patch {
     template: TemplateId,
     keys: KeySpace,
     numbered: Option<Numbered>,
-    /// The patched objects, until it was checked whether all their patches are the same.
-    unchecked: Option<String>,
+    /// The patched objects, until it was checked whether their patches keep changing them.
+    unchecked: Option<Objects>,
 }
 
 /// A body without its placeholder, and the number to put there next.
@@ -86,9 +84,60 @@ impl Numbered {
     }
 }
 
+/// The series of the requests, and the beginning of the objects' names.
+type Objects = (String, String);
+
+/// The fields that a body sets.
+struct Writes {
+    /// Values by JSON pointers, each with a slash at its end.
+    fields: Vec<(String, Value)>,
+    /// True if the body has a placeholder or appends to a list.
+    always_changes: bool,
+}
+
+impl Writes {
+    fn of(body: Value, is_numbered: bool) -> Self {
+        let mut open = match body {
+            Value::Array(operations) => operations
+                .iter()
+                .filter(|one| one["op"] != "test")
+                .filter_map(|one| {
+                    Some((format!("{}/", one["path"].as_str()?), one["value"].clone()))
+                })
+                .collect(),
+            body => vec![("/".to_owned(), body)],
+        };
+        let always_changes = is_numbered || open.iter().any(|(path, _)| path.ends_with("/-/"));
+        let mut fields = Vec::new();
+        while let Some((path, value)) = open.pop() {
+            let Value::Object(members) = value else {
+                fields.push((path, value));
+                continue;
+            };
+            open.extend(members.into_iter().map(|(key, value)| {
+                let key = key.replace('~', "~0").replace('/', "~1");
+                (format!("{path}{key}/"), value)
+            }));
+        }
+        Self {
+            fields,
+            always_changes,
+        }
+    }
+
+    fn is_undone_by(&self, other: &Self) -> bool {
+        self.fields.iter().any(|own| {
+            other.fields.iter().any(|theirs| {
+                let overlaps = own.0.starts_with(&theirs.0) || theirs.0.starts_with(&own.0);
+                overlaps && (own != theirs || other.always_changes)
+            })
+        })
+    }
+}
+
 thread_local! {
-    /// The bodies that a phase sends, by the objects that are patched.
-    static BODIES: RefCell<BTreeMap<String, BTreeSet<String>>> = const { RefCell::new(BTreeMap::new()) };
+    /// The bodies that a phase sends.
+    static BODIES: RefCell<BTreeMap<Objects, Vec<Writes>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
 /// The content type of kperf's patch types.
@@ -138,10 +187,10 @@ impl Generator for Patch {
             Some(Numbered { before, after, .. }) => format!("{before}0{after}"),
             None => body.to_owned(),
         };
-        if serde_json::from_str::<serde::de::IgnoredAny>(&first).is_err() {
+        let Ok(parsed) = serde_json::from_str(&first) else {
             let message = format!("invalid JSON in patch body: {:?}", config.body);
             return Err(Failure::invalid_config("body", message));
-        }
+        };
         let keys = KeySpace::new(
             context,
             &resource.path(&config.namespace),
@@ -155,17 +204,17 @@ impl Generator for Patch {
             .body(first);
         // Only once for all shards, and not when the host opens the plugin before the run to look at it.
         let is_first = context.shard == 0 && context.label("run-id").is_some();
-        let objects = template.series.clone();
+        let objects = (template.series.clone(), config.name);
         if is_first {
             BODIES.with_borrow_mut(|bodies| {
                 let bodies = bodies.entry(objects.clone()).or_default();
-                bodies.insert(body.to_owned())
+                bodies.push(Writes::of(parsed, numbered.is_some()));
             });
         }
         Ok(Self {
             template: templates.add(template),
             keys,
-            unchecked: (is_first && numbered.is_none()).then_some(objects),
+            unchecked: is_first.then_some(objects),
             numbered,
         })
     }
@@ -173,11 +222,14 @@ impl Generator for Patch {
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
         if let Some(objects) = self.unchecked.take()
             && let Some(bodies) = BODIES.with_borrow_mut(|bodies| bodies.remove(&objects))
-            && bodies.len() == 1
+            && bodies.iter().any(|one| {
+                !one.always_changes && !bodies.iter().any(|other| one.is_undone_by(other))
+            })
         {
             kperf_sdk::warn!(
-                "{objects}: all patches are the same, so that the server writes each object once and nothing after that, as with \
-                 kperf; a `placeholder` in the body makes them differ"
+                "{}: a patch always sets the same values and no other changes them, so that it writes each object once and \
+                 nothing after that, as with kperf; a `placeholder` in its body makes the values differ",
+                objects.0
             );
         }
         while batch.has_room() {

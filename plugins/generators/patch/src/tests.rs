@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use super::*;
 use kperf_sdk::testing;
 
@@ -74,17 +76,29 @@ fn a_number_makes_each_patch_another() {
 
 #[test]
 fn patches_that_change_nothing_are_warned_about() {
-    let open = |body: &str| testing::open::<Patch>(with("body", json!(body))).unwrap();
-    let (one, other) = (open("{}"), open("[]"));
-    one.next(1).unwrap();
-    other.next(1).unwrap();
-    assert!(testing::logs().is_empty(), "two bodies change each other");
-    let alone = open("{}");
-    alone.next(1).unwrap();
-    alone.next(1).unwrap();
-    let logs = testing::logs();
-    assert_eq!(logs.len(), 1);
-    assert!(logs[0].1.contains("writes each object once"), "{logs:?}");
+    let set = r#"{"data":{"k":"v"}}"#;
+    for (bodies, warnings) in [
+        (&[set][..], 1),
+        (&[set, set], 1),
+        (&[set, r#"{"data":{"key":"w"}}"#], 1),
+        (&[set, r#"{"data":{"k":"w"}}"#], 0),
+        (&[set, r#"{"data":null}"#], 0),
+        (&[set, r#"[{"op":"remove","path":"/data/k"}]"#], 0),
+        (&[r#"[{"op":"add","path":"/list/-","value":1}]"#], 0),
+    ] {
+        testing::reset();
+        let open = |body: &&str| testing::open::<Patch>(with("body", json!(body))).unwrap();
+        let opened: Vec<_> = bodies.iter().map(open).collect();
+        for one in opened.iter().chain(&opened) {
+            one.next(1).unwrap();
+        }
+        let logs = testing::logs();
+        assert_eq!(logs.len(), warnings, "{bodies:?}");
+        assert!(
+            logs.iter()
+                .all(|(_, said)| said.contains("writes each object once"))
+        );
+    }
 }
 
 #[test]
