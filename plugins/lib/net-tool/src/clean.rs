@@ -13,12 +13,13 @@ pub(crate) fn clean(text: &str) -> Cow<'_, str> {
     }
 }
 
-/// Removes the prefixes of `kubectl logs --timestamps` and `--prefix`, if every line has them.
+/// Removes the prefixes of `kubectl logs --timestamps` and `--prefix`, if most lines have them. kubectl's own messages,
+/// such as `Defaulted container`, have none.
 fn without_prefixes(text: &str) -> Cow<'_, str> {
     let mut text = Cow::Borrowed(text);
     for prefix in [pod_length as fn(&str) -> Option<usize>, time_length] {
-        let mut lines = text.lines().filter(|line| !line.is_empty()).peekable();
-        if lines.peek().is_none() || !lines.all(|line| prefix(line).is_some()) {
+        let lines = text.lines().filter(|line| !line.is_empty());
+        if 2 * lines.clone().filter_map(prefix).count() <= lines.count() {
             continue;
         }
         let mut plain = String::with_capacity(text.len());

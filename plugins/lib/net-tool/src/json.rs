@@ -102,13 +102,21 @@ fn without_other_lines(text: &str) -> Option<(String, &str)> {
             }
             "{" => return None,
             _ if line.starts_with([' ', '\t']) => object.push_str(line),
-            // A line with characters of JSON but no indentation is a damaged line of the object.
-            other if other.contains(['"', '{', '}']) && !is_json(other) => return None,
+            other if is_damaged(other) && !is_json(other) => return None,
             _ => {}
         }
         end += line.len();
     }
     None
+}
+
+/// True if a line without indentation seems to belong to an object. Log lines have quotation marks and braces, too, but
+/// only after some words or after `key=`.
+fn is_damaged(line: &str) -> bool {
+    line.split_once(['"', '{', '}']).is_some_and(|(before, _)| {
+        let is_log = before.contains('=') || before.split_whitespace().nth(1).is_some();
+        !is_log || line.ends_with(',')
+    })
 }
 
 #[cfg(test)]

@@ -27,7 +27,7 @@ pub(crate) enum Kind {
 /// Metrics of a run against one kind of server.
 fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
     output.check()?;
-    if let Some(error) = log::usage(output) {
+    if let Some(error) = log::usage(output).or_else(|| log::cut_payload(output)) {
         return Err(error);
     }
     let found = scan(&output.stdout);

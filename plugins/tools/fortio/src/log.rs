@@ -25,6 +25,19 @@ pub(crate) fn usage(output: &Output) -> Option<ToolError> {
         .map(|line| ToolError::new(ErrorClass::Usage, line))
 }
 
+/// fortio goes on with a smaller payload than was asked for, so that its numbers are those of another test.
+pub(crate) fn cut_payload(output: &Output) -> Option<ToolError> {
+    output.lines().find_map(|line| {
+        let (_, sizes) = line.split_once("Requested size ")?;
+        let (asked, rest) = sizes.split_once(" greater than max size ")?;
+        let (most, _) = rest.split_once(',')?;
+        let message = format!(
+            "fortio cut the payload of {asked} bytes to {most}: raise -maxpayloadsizekb for client and server"
+        );
+        Some(ToolError::new(ErrorClass::Usage, message))
+    })
+}
+
 pub(crate) fn abort(output: &Output) -> Option<ToolError> {
     let last_words = output
         .lines()

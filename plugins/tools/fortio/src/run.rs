@@ -198,6 +198,6 @@ impl Run {
     clippy::cast_precision_loss,
     reason = "counts of calls and bytes stay below 2^53"
 )]
-fn number(count: u64) -> f64 {
+pub(crate) fn number(count: u64) -> f64 {
     count as f64
 }

@@ -4,11 +4,13 @@ use net_tool::number::{decimal, go_duration_seconds};
 use net_tool::{Output, ToolError};
 
 use crate::Kind;
-use crate::run::{Asked, Run};
+use crate::run::{Asked, Run, number};
 
 #[derive(Default)]
 struct Found<'a> {
     asked_seconds: Option<f64>,
+    /// True if there is a line `Starting at …` of the kind that `-quiet` leaves out, as it does `Ended after …`.
+    has_start: bool,
     /// `Ended after …`: seconds, calls, calls a second.
     ended: Option<(f64, u64, f64)>,
     /// `Aggregated Function Time`: calls, mean, standard deviation, minimum, maximum.
@@ -33,6 +35,8 @@ pub(crate) fn result(output: &Output) -> Result<Run, ToolError> {
                 .split_once(" procs, for ")
                 .and_then(|(_, rest)| rest.split(':').next())
                 .and_then(go_duration_seconds);
+        } else if line.starts_with("Starting at ") {
+            found.has_start = !line.contains("until interrupted");
         } else if let Some(rest) = line.strip_prefix("Ended after ") {
             once(&found.ended)?;
             found.ended = Some(ended(rest).ok_or_else(|| wrong(line))?);
@@ -78,8 +82,9 @@ impl Found<'_> {
         let all_done = self
             .all_done
             .ok_or_else(|| ToolError::truncated("the text ends before its last line"))?;
+        let quiet = ended_quietly(all_done).filter(|_| !self.has_start);
         let (Some((duration_seconds, calls, calls_per_second)), Some((timed, times)), Some(kind)) =
-            (self.ended, self.times, self.kind)
+            (self.ended.or(quiet), self.times, self.kind)
         else {
             return Err(ToolError::malformed("part of the text is missing"));
         };
@@ -130,6 +135,14 @@ fn ended(text: &str) -> Option<(f64, u64, f64)> {
         calls.parse().ok()?,
         decimal(rate)?,
     ))
+}
+
+/// The same from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`, less exactly.
+fn ended_quietly(text: &str) -> Option<(f64, u64, f64)> {
+    let calls = first_count(text)?;
+    let (_, rate) = text.strip_suffix(" qps")?.rsplit_once(' ')?;
+    let rate = decimal(rate)?;
+    Some((number(calls) / rate, calls, rate))
 }
 
 /// `100 avg 0.00029977295 +/- 0.000273 min 8.9122e-05 max 0.002785604 sum 0.029977295`

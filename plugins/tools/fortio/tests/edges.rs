@@ -143,3 +143,31 @@ fn lost_json_is_not_made_up_for_by_the_text() {
         assert_eq!(error.class, ErrorClass::Malformed, "{flag}");
     }
 }
+
+#[test]
+fn a_payload_that_was_cut_is_no_result() {
+    let words = "Requested size 300000 greater than max size 262144, using max instead";
+    for line in [
+        format!("09:00:00 W network.go:577> {words}"),
+        format!(r#"{{"level":"warn","msg":"{words}"}}"#),
+    ] {
+        let run = document("HTTP", "1s", 0, r#"{"200": 10}"#);
+        let error = http(format!("{line}\n{run}")).unwrap_err();
+        assert_eq!(error.class, ErrorClass::Usage);
+        assert!(error.message.contains("-maxpayloadsizekb"), "{error}");
+    }
+}
+
+#[test]
+fn a_quiet_text_has_its_rate_in_the_last_line() {
+    let text = "Fortio 1.60.0 running at 5 queries per second, 2->2 procs, for 2s: http://h:1/\n\
+        Aggregated Function Time : count 10 avg 0.2 +/- 0.05 min 0.1 max 0.3 sum 2\n\
+        Code 200 : 10 (100.0 %)\nAll done 10 calls (plus 2 warmup) 200 ms avg, 5.0 qps\n";
+    let found = http(text.to_owned()).unwrap();
+    for (name, value) in [("requests_per_second", 5.0), ("duration_seconds", 2.0)] {
+        let metric = found.iter().find(|metric| metric.name == name);
+        assert_eq!(metric.map(|metric| metric.value), Some(value));
+    }
+    // A text that is not quiet has lost a line.
+    assert!(http(format!("Starting at 5 qps\n{text}")).is_err());
+}

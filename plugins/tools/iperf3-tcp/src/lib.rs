@@ -31,7 +31,9 @@ impl Tool for Iperf3Tcp {
         if let Some(error) = output.lines().filter_map(message).min_by_key(class_of) {
             return Err(error);
         }
-        let metrics = match json::find(&output.stdout)? {
+        // With `--get-server-output`, the client's text may be followed by the server's JSON.
+        let own = output.stdout.split("\nServer JSON output:").next();
+        let metrics = match json::find(own.unwrap_or_default())? {
             Some(metrics) => metrics,
             None => text::parse(&output.stdout)?,
         };
@@ -46,9 +48,9 @@ fn class_of(error: &ToolError) -> ErrorClass {
 
 /// The error in a line by which iperf3 says that it failed.
 fn message(line: &str) -> Option<ToolError> {
-    let words = line.strip_prefix("iperf3: ")?;
-    let words = words.strip_prefix("error - ").unwrap_or(words);
-    Some(said(words))
+    // `--timestamps` puts a time before the line.
+    let error = line.split_once("iperf3: error - ").map(|(_, words)| words);
+    error.or_else(|| line.strip_prefix("iperf3: ")).map(said)
 }
 
 /// An error with iperf3's own words, which are the same in a line and in a JSON object.

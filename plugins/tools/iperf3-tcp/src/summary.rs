@@ -73,8 +73,8 @@ struct Stream {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct Sender {
-    /// True if this client sends: only the sender knows the TCP state.
-    sender: bool,
+    /// True if this client sends: only the sender knows the TCP state. Missing up to 3.6.
+    sender: Option<bool>,
     mean_rtt: Option<f64>,
     min_rtt: Option<f64>,
     max_rtt: Option<f64>,
@@ -186,7 +186,7 @@ fn round_trips(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolErro
     let sending: Vec<_> = streams
         .iter()
         .filter_map(|stream| stream.sender.as_ref())
-        .filter(|sender| sender.sender)
+        .filter(|sender| sender.sender != Some(false))
         .collect();
     let values = |field: fn(&Sender) -> Option<f64>| {
         sending

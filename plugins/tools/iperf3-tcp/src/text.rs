@@ -1,6 +1,11 @@
-//! Reads the text for people: interval rows, a dashed line, then totals per stream and, with several streams, `[SUM]`.
+//! Reads the text for people: interval rows, then totals per stream and, with several streams, `[SUM]`.
+//!
+//! `--timestamps` and `--title` put any text before each line.
 
 use net_tool::{Metric, Metrics, ToolError, number::decimal};
+
+/// Number of brackets at which a row is looked for: a title or a time may have some, too.
+const MOST_BRACKETS: usize = 4;
 
 struct Row<'a> {
     /// `[5]` or `[SUM]`.
@@ -15,39 +20,40 @@ struct Row<'a> {
 }
 
 pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
-    if text.contains("Server listening on") {
-        return Err(ToolError::malformed("this is the output of a server"));
+    let mut rows = Vec::new();
+    let (mut known, mut done, mut is_of_server) = (false, false, false);
+    for line in text.lines() {
+        let (begins, ends) = (
+            line.contains("Connecting to host "),
+            line.ends_with("iperf Done."),
+        );
+        if begins && known || ends && done {
+            return Err(ToolError::malformed("more than one result"));
+        }
+        known |= begins;
+        done |= ends;
+        // `--get-server-output` adds the server's text before the last line.
+        is_of_server = !ends && (is_of_server || line.ends_with("Server output:"));
+        if is_of_server {
+            continue;
+        }
+        if line.contains("Server listening on") {
+            return Err(ToolError::malformed("this is the output of a server"));
+        }
+        if known && (line.ends_with("sender") || line.ends_with("receiver")) {
+            let mut starts = line.match_indices('[').take(MOST_BRACKETS);
+            let row = starts.find_map(|(at, _)| row(line.get(at..)?));
+            rows.push(row.ok_or_else(|| {
+                ToolError::malformed(format!("not a row of totals: {}", line.trim()))
+            })?);
+        }
     }
-    let known = text
-        .lines()
-        .any(|line| line.starts_with("Connecting to host "));
     if !known {
         let first = text.lines().next().unwrap_or_default();
         if text.trim_start().starts_with("Usage:") {
             return Err(ToolError::said(first));
         }
         return Err(ToolError::malformed(format!("not iperf3's: {first}")));
-    }
-    let mut lines = text.lines().skip_while(|line| !is_dashes(line));
-    let Some(_) = lines.next() else {
-        return Err(ToolError::truncated("no totals"));
-    };
-    let mut rows = Vec::new();
-    let mut done = false;
-    for line in lines {
-        if line == "iperf Done." {
-            if done {
-                return Err(ToolError::malformed("more than one result"));
-            }
-            done = true;
-        } else if is_dashes(line) || line.starts_with("Connecting to host ") {
-            return Err(ToolError::malformed("more than one result"));
-        } else if line.ends_with("sender") || line.ends_with("receiver") {
-            let row = row(line).ok_or_else(|| {
-                ToolError::malformed(format!("not a row of totals: {}", line.trim()))
-            })?;
-            rows.push(row);
-        }
     }
     if !done {
         return Err(ToolError::truncated("the last line is not `iperf Done.`"));
@@ -80,10 +86,6 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
     Ok(metrics.finish())
 }
 
-fn is_dashes(line: &str) -> bool {
-    line.starts_with("- - - -") && line.bytes().all(|byte| byte == b'-' || byte == b' ')
-}
-
 /// The row for one direction and side: `[SUM]` if there are several streams.
 fn total<'a, 'b>(
     rows: &'a [Row<'b>],
@@ -108,6 +110,10 @@ fn total<'a, 'b>(
 /// `[  5]   0.00-2.00   sec  3.32 GBytes  14.2 Gbits/sec    5             sender`
 fn row(line: &str) -> Option<Row<'_>> {
     let (id, rest) = line.strip_prefix('[')?.split_once(']')?;
+    let id = id.trim();
+    if id != "SUM" && id.parse::<u32>().is_err() {
+        return None;
+    }
     let (role, rest) = match rest.strip_prefix('[') {
         Some(rest) => rest.split_once(']')?,
         None => ("TX-C", rest),
@@ -142,7 +148,7 @@ fn row(line: &str) -> Option<Row<'_>> {
     decimal(amount)?;
     amount_unit.strip_suffix("Bytes")?;
     Some(Row {
-        id: id.trim(),
+        id,
         reverse,
         sends,
         seconds,

@@ -156,3 +156,48 @@ fn text_in_bytes_is_1024_based() {
     let commas = text.replace("1.50", "1,50");
     assert_eq!(parse(&commas).unwrap_err().class, ErrorClass::Malformed);
 }
+
+#[test]
+fn round_trips_of_versions_that_do_not_say_who_sends() {
+    let end =
+        |us: u32| format!(r#"{{{RECEIVED}, "streams": [{{"sender": {{"mean_rtt": {us}}}}}]}}"#);
+    let mean = |us| value(&parse(&document(&end(us))).unwrap(), "rtt_mean_seconds");
+    assert_eq!((mean(250), mean(0)), (Some(0.000_25), None));
+}
+
+#[test]
+fn the_totals_of_a_text_are_found_whatever_options_add() {
+    let text = "Connecting to host h, port 5201\n\
+                [SUM]   0.00-1.00   sec  1.00 MBytes  8.39 Mbits/sec    0\n- - - - - -\n\
+                [SUM]   1.00-2.00   sec  1.00 MBytes  8.39 Mbits/sec    0\n- - - - - -\n\
+                [  5]   0.00-2.00   sec  1.00 MBytes  4.00 Mbits/sec         receiver\n\
+                [  7]   0.00-2.00   sec  1.00 MBytes  4.00 Mbits/sec         receiver\n\
+                [SUM]   0.00-2.00   sec  2.00 MBytes  8.00 Mbits/sec         receiver\n\niperf Done.\n";
+    let before = |prefix: &str| {
+        let lines: Vec<_> = text.lines().map(|line| [prefix, line].concat()).collect();
+        lines.join("\n")
+    };
+    let added = |server: &str| text.replace("iperf Done.", &format!("{server}\niperf Done."));
+    for text in [
+        text.to_owned(),
+        before("Mon Mar  2 09:00:00 2026 "),
+        before("run [1]:  "),
+        added(
+            "Server output:\nServer listening on 5201\n[SUM] 0.00-2.00 sec 1 MBytes 4 Mbits/sec receiver",
+        ),
+        added(&format!(
+            "Server JSON output:\n{}",
+            document(&format!("{{{RECEIVED}}}"))
+        )),
+    ] {
+        let found = parse(&text).unwrap();
+        assert_eq!(
+            value(&found, "bandwidth_bits_per_second"),
+            Some(8e6),
+            "{text}"
+        );
+        assert!(parse(&format!("{text}\n{text}")).is_err(), "{text}");
+    }
+    let refused = parse("09:00:00 iperf3: error - unable to connect to server: Connection refused");
+    assert_eq!(refused.unwrap_err().class, ErrorClass::ConnectionRefused);
+}

@@ -7,8 +7,11 @@ fn lines_of_another_stream_are_taken_out_of_an_object() {
     let found = scan(mixed);
     assert_eq!(found.objects, [object, "{\"c\":3}"]);
     assert_eq!(found.check_whole(), Ok(()));
+    for line in [r#"time="09:00" msg="a {b}""#, r#"W0302 no file "a": b"#] {
+        assert_eq!(scan(&mixed.replace("warning: slow", line)), found, "{line}");
+    }
     // Damaged lines of the object itself are not left out.
-    for damaged in ["\"a\": [", "1 }", "x: \"y\""] {
+    for damaged in ["\"a\": [", "1 }", "x: \"y\"", "no line feed  \"b\": 2,"] {
         assert!(
             scan(&mixed.replace("warning: slow", damaged))
                 .broken
