@@ -83,20 +83,20 @@ pub(crate) fn of(whole: &report::Report) -> Files {
         .metrics
         .iter()
         .filter(|one| !OWN.contains(&&*one.name));
-    for (one, end_ns) in of_profiles.filter_map(|one| Some((one, end_of_job(whole, one)?))) {
+    let end_of = |one: &report::Metric| end_of_job(whole, one.labels.get("job")?);
+    for (one, end_ns) in of_profiles.filter_map(|one| Some((one, end_of(one)?))) {
         let file = files.entry(one.name.clone()).or_default();
         file.push(metric(whole, one, end_ns));
     }
-    let alerts = whole.findings.iter().filter(|one| one.code == "alert");
     let has_jobs = !files.is_empty();
-    for alert in alerts.filter(|_| has_jobs) {
+    for (job, severity, description) in alerts(whole).filter(|_| has_jobs) {
         let file = files.entry("alert".to_owned()).or_default();
         file.push(json!({
             "metricName": "alert",
             "uuid": whole.run_id,
-            "timestamp": at(whole, whole.length_ns),
-            "severity": alert.severity,
-            "description": alert.message,
+            "timestamp": at(whole, end_of_job(whole, job).unwrap_or(whole.length_ns)),
+            "severity": severity,
+            "description": description,
         }));
     }
     for one in &whole.distributions {
@@ -130,6 +130,7 @@ pub(crate) fn of(whole: &report::Report) -> Files {
             file.or_default().extend(pods);
         }
     }
+    leave_out_skipped(&mut files);
     for fact in OF_CLUSTER {
         let Some(text) = whole.environment.get(fact) else {
             continue;
@@ -148,6 +149,31 @@ pub(crate) fn of(whole: &report::Report) -> Files {
         }
     }
     files
+}
+
+/// Removes the documents of jobs with `skipIndexing`.
+fn leave_out_skipped(files: &mut Files) {
+    let summaries = files.get("jobSummary").into_iter().flatten();
+    let configs = summaries.map(|summary| &summary[CONFIG]);
+    let skipped = configs.filter(|config| config["skipIndexing"] == true);
+    let skipped: Vec<Value> = skipped.map(|config| config["name"].clone()).collect();
+    files.retain(|_, documents| {
+        documents.retain(|one| {
+            !skipped.contains(&one["jobName"]) && !skipped.contains(&one[CONFIG]["name"])
+        });
+        !documents.is_empty()
+    });
+}
+
+/// Job, severity and description of each alert that fired.
+fn alerts(whole: &report::Report) -> impl Iterator<Item = (&str, &str, &str)> {
+    let findings = whole.findings.iter().filter(|one| one.code == "alert");
+    findings.map(|one| {
+        let of_job = one.message.strip_prefix("alert in job ");
+        let parts = of_job.and_then(|rest| rest.split_once(": "));
+        let (job, description) = parts.unwrap_or(("", &one.message));
+        (job, &*one.severity, description)
+    })
 }
 
 /// The document of one pod; `None` if its creation was never seen.
@@ -192,12 +218,11 @@ fn at(whole: &report::Report, after_ns: u64) -> String {
     rfc3339::text(u128::from(unix_us) * 1_000)
 }
 
-/// When the job that a metric is about ended, in nanoseconds from the start of the run.
-fn end_of_job(whole: &report::Report, one: &report::Metric) -> Option<u64> {
-    let job = one.labels.get("job")?;
+/// When a job ended, in nanoseconds from the start of the run.
+fn end_of_job(whole: &report::Report, job: &str) -> Option<u64> {
     let of_job = |name: &str| {
         let mut metrics = whole.metrics.iter().filter(|known| known.name == name);
-        let found = metrics.find(|known| known.labels.get("job") == Some(job))?;
+        let found = metrics.find(|known| known.labels.get("job").is_some_and(|own| own == job))?;
         Some(found.value)
     };
     Some(((of_job("job_start")? + of_job("job_elapsed")?) * 1e9) as u64)
@@ -205,6 +230,8 @@ fn end_of_job(whole: &report::Report, one: &report::Metric) -> Option<u64> {
 
 fn metric(whole: &report::Report, one: &report::Metric, end_ns: u64) -> Value {
     let labels = one.labels.iter().filter(|(key, _)| *key != "job");
+    // In the report, `job` is kube-burner's job, so Prometheus' label has another name.
+    let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({
         "metricName": one.name,
         "uuid": whole.run_id,
@@ -241,6 +268,13 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
             "burst": number("burst") as u64,
         })),
     });
+    let errors =
+        alerts(whole).filter(|(job, severity, _)| (*job, *severity) == (label("job"), "error"));
+    let errors: Vec<&str> = errors.map(|(_, _, description)| description).collect();
+    if !errors.is_empty() {
+        summary["passed"] = false.into();
+        summary["executionErrors"] = errors.join(", ").into();
+    }
     for (metric, name) in [
         ("churn_start", "churnStartTimestamp"),
         ("churn_end", "churnEndTimestamp"),
@@ -316,7 +350,7 @@ fn quantiles(
         "jobName": job,
         "quantileName": match one.label("condition").unwrap_or_default() {
             "LoadBalancer" => "IPAssigned",
-            condition => condition,
+            condition => condition.trim_start_matches("VirtualMachineInstanceMigration"),
         },
     });
     let times = &one.times;

@@ -42,7 +42,7 @@ impl Exporter for KubeBurnerJson {
         let files = documents::of(&whole);
         if files.is_empty() {
             kperf_sdk::warn!(
-                "kube_burner_json has nothing to write: the run was none of kube_burner"
+                "kube_burner_json has nothing to write: the run was none of kube_burner, or its jobs have skipIndexing"
             );
             return Ok(());
         }

@@ -128,6 +128,40 @@ fn a_directory_has_a_file_for_each_kind_and_job() {
 }
 
 #[test]
+fn an_alert_fails_its_job_and_a_series_keeps_its_own_job() {
+    let mut whole = report();
+    whole.findings.push(report::Finding {
+        severity: "error".to_owned(),
+        code: "alert".to_owned(),
+        message: "alert in job kubelet/density: etcd: slow".to_owned(),
+    });
+    whole.metrics.push(report::Metric {
+        name: "up".to_owned(),
+        value: 1.0,
+        unit: String::new(),
+        labels: labels([("job", "kubelet/density"), ("series_job", "etcd")]),
+    });
+    let files = documents::of(&whole);
+    let summary = &files["jobSummary"][0];
+    assert_eq!(summary["passed"], false);
+    assert_eq!(summary["executionErrors"], "etcd: slow");
+    assert_eq!(files["alert"][0]["description"], "etcd: slow");
+    assert_eq!(files["alert"][0]["timestamp"], summary["endTimestamp"]);
+    assert_eq!(files["up"][0]["labels"], json!({"job": "etcd"}));
+}
+
+#[test]
+fn a_job_that_skips_indexing_has_no_documents() {
+    let mut whole = report();
+    whole.documents.push(report::Document {
+        name: "jobConfig".to_owned(),
+        labels: labels([("job", "kubelet/density")]),
+        text: json!({"name": "kubelet/density", "skipIndexing": true}).to_string(),
+    });
+    assert_eq!(documents::of(&whole), documents::Files::new());
+}
+
+#[test]
 fn a_job_that_grows_has_a_summary_for_each_step() {
     let mut whole = report();
     for (name, iterations, value) in [
