@@ -14,6 +14,11 @@ const POD: &str = "apiVersion: v1\nkind: Pod\nmetadata: {name: 'p-{{.Iteration}}
 const DEPLOYMENT: &str = "apiVersion: apps/v1\nkind: Deployment\nmetadata: {name: d, labels: {tier: front}}\n\
     spec: {selector: {matchLabels: {app: x}}, template: {metadata: {labels: {app: x}}, spec: {containers: [{name: c, image: i}]}}}\n";
 
+const DEFINITION: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
+    metadata: {name: things.example.com}\nspec:\n  group: example.com\n  scope: Namespaced\n\
+    \x20 names: {plural: things, singular: thing, kind: Thing, listKind: ThingList}\n\
+    \x20 versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]\n";
+
 /// A simulator, and a folder with templates.
 struct Case {
     kperf: Kperf,
@@ -257,6 +262,27 @@ fn churn_replaces_whole_groups_with_what_they_share() {
     assert_eq!(done(&report, "create whole"), 6 + 2 * 3);
     assert_eq!(done(&report, "delete ClusterRole for churn"), 2);
     assert_eq!(done(&report, "create part"), 9 + 2 * 3);
+}
+
+#[test]
+fn churn_of_objects_keeps_their_order_and_counts_its_checks_in_the_pace() {
+    let secret = "apiVersion: v1\nkind: Secret\nmetadata: {name: 's-{{.Iteration}}'}\n";
+    let case = Case::new(&[("secret.yml", secret)]);
+    let job = json!({"name": "j", "namespace": "n", "namespacedIterations": false, "jobIterations": 4, "qps": 10, "burst": 1,
+        "churnConfig": {"cycles": 1, "percent": 100, "mode": "objects"},
+        "objects": [{"objectTemplate": "cm.yml"}, {"objectTemplate": "secret.yml"}]});
+    case.run(json!({"jobs": [job]}), &["--keep"]).expect(0);
+    let report = case.report();
+    let [start, end] = ["churn_start", "churn_end"].map(|name| metric(&report, name, &[]).unwrap());
+    // Two lists, and for each of eight objects a deletion, a check and a creation. Only the first is not waited for.
+    assert!(end - start >= 2.49, "{start} to {end}");
+    let version = |path: &str| {
+        let object = case.client().get(&format!("/api/v1/namespaces/n/{path}"));
+        let object = object.unwrap().success().unwrap().json();
+        let version = object["metadata"]["resourceVersion"].as_str().unwrap();
+        version.parse::<u64>().unwrap()
+    };
+    assert!(version("secrets/s-0") < version("configmaps/cm-3"));
 }
 
 #[test]
@@ -550,13 +576,69 @@ fn kinds_are_found_by_their_group_or_are_a_problem() {
 }
 
 #[test]
+fn watchers_ask_the_server_for_the_plural_of_their_kind() {
+    let definition = DEFINITION
+        .replace("Thing", "Gateway")
+        .replace("thing", "gateway");
+    let case = Case::new(&[("crd.yml", &definition)]);
+    let define = json!({"name": "define", "objects": [{"objectTemplate": "crd.yml"}]});
+    let watchers = json!([{"kind": "Gateway", "apiVersion": "example.com/v1", "replicas": 2}]);
+    let watch = json!({"name": "watch", "watchers": watchers});
+    case.run(json!({"jobs": [define, watch]}), &[]).expect(0);
+    let report = case.report();
+    assert_eq!(done(&report, "list beside watch"), 2, "{report}");
+}
+
+#[test]
+fn a_hook_may_outlast_the_waits_and_a_failed_one_ends_its_moment() {
+    let case = Case::new(&[]);
+    let hook = |command: &[&str]| json!({"when": "beforeJobExecution", "cmd": command});
+    let hooks = [
+        hook(&["sleep", "1"]),
+        hook(&["sleep", "x"]),
+        hook(&["sleep", "y"]),
+    ];
+    let job = json!({"name": "j", "maxWaitTimeout": "100ms", "hooks": hooks});
+    case.run(json!({"jobs": [job]}), &["--allow", "sleep"])
+        .expect(3);
+    let report = case.report();
+    assert_eq!(metric(&report, "job_problems", &[]), Some(1.0));
+    assert!(
+        report["findings"]
+            .to_string()
+            .contains("hook `sleep x` ended with 1")
+    );
+}
+
+#[test]
+fn thresholds_are_judged_for_objects_of_earlier_jobs_or_named() {
+    let suspended = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: job}\n\
+        spec: {suspend: true, template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}\n";
+    let case = Case::new(&[
+        ("job.yml", suspended),
+        ("resume.yml", "spec: {suspend: false}\n"),
+    ]);
+    let limit = |name: &str, condition: &str| json!({"name": name, "thresholds": [{"conditionType": condition, "metric": "Max", "threshold": "1ms"}]});
+    // The times of older objects are their own, in whole seconds.
+    let make = json!({"name": "make", "namespace": "n", "waitWhenFinished": false, "jobPause": "1s",
+        "objects": [{"objectTemplate": "job.yml"}], "measurements": [limit("pvcLatency", "Resized")]});
+    let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"kube-burner.io/job": "make"},
+        "objectTemplate": "resume.yml", "patchType": "application/merge-patch+json"});
+    let resume = json!({"name": "resume", "jobType": "patch", "objects": [jobs], "measurements": [limit("jobLatency", "Complete")]});
+    case.run(json!({"jobs": [make, resume]}), &[]).expect(3);
+    let findings = case.report()["findings"].to_string();
+    for says in [
+        "jobLatency: Max of Complete is",
+        "pvcLatency has measured no objects",
+    ] {
+        assert!(findings.contains(says), "{findings}");
+    }
+}
+
+#[test]
 fn a_hook_may_install_the_kinds_of_its_job() {
-    let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
-        metadata: {name: things.example.com}\nspec:\n  group: example.com\n  scope: Namespaced\n\
-        \x20 names: {plural: things, singular: thing, kind: Thing, listKind: ThingList}\n\
-        \x20 versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]\n";
     let thing = "apiVersion: example.com/v1\nkind: Thing\nmetadata: {name: t}\n";
-    let case = Case::new(&[("crd.yml", definition), ("thing.yml", thing)]);
+    let case = Case::new(&[("crd.yml", DEFINITION), ("thing.yml", thing)]);
     let install =
         json!({"jobs": [{"name": "install", "objects": [{"objectTemplate": "crd.yml"}]}]});
     case.kperf.write("install.yml", &install.to_string());
@@ -586,6 +668,15 @@ fn alerts_of_the_file_are_judged_or_named() {
     let ran = case.run(file.clone(), &["--dry-run"]).expect(0);
     let line = "alerts and metrics of alerts.yml are not looked at";
     assert!(ran.stdout.contains(line), "{}", ran.stdout);
+    let mut missing = file.clone();
+    missing["metricsEndpoints"][0]["alerts"] = json!(["gone.yml"]);
+    let ran = case.run(missing, &["--prometheus", &prometheus()]);
+    let ran = ran.expect(2);
+    assert!(
+        ran.stdout.contains("gone.yml cannot be read"),
+        "{}",
+        ran.stdout
+    );
     let ran = case.run(file, &["--prometheus", &prometheus()]).expect(3);
     assert!(
         ran.stdout.contains("alert in job j: down is 1"),

@@ -52,7 +52,11 @@ fn files(text: &str, folder: &Path) -> impl Iterator<Item = PathBuf> {
     let is_end = |letter: char| letter.is_whitespace() || "\"'`,[]{}()|".contains(letter);
     let words = text.split(is_end).filter(|word| word.contains('.'));
     words.flat_map(move |word| {
-        let paths = [folder.join(word), folder.join("templates").join(word)];
+        let paths = [
+            folder.join(word),
+            folder.join("templates").join(word),
+            word.into(),
+        ];
         paths.into_iter().filter(|path| path.is_file())
     })
 }

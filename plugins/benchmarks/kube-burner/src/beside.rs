@@ -3,11 +3,12 @@
 use std::collections::BTreeSet;
 
 use kperf_sdk::benchmark::prelude::*;
-use workload::{Problems, ms};
+use workload::{Problems, manifest, ms};
 
 use crate::{
     execute::Work,
-    file::{Hook, Job, Watcher},
+    file::{Hook, Job, LONGEST_NS, Watcher},
+    found,
 };
 
 /// API servers allow about 100 streams on a connection.
@@ -27,7 +28,7 @@ pub(crate) struct Hooks {
 
 impl Hooks {
     /// Runs the hooks of one moment, background commands first. A command that fails, or that the user did not allow, is a
-    /// problem: the job did less than its file says.
+    /// problem: the job did less than its file says. After a failure the others of this moment do not run, as in kube-burner.
     pub(crate) fn run(
         &mut self,
         work: Work<'_>,
@@ -37,22 +38,24 @@ impl Hooks {
         let hooks = || work.job.hooks.iter().filter(|hook| hook.when == moment);
         let background = hooks().filter(|hook| hook.background);
         for hook in background.chain(hooks().filter(|hook| !hook.background)) {
-            self.run_one(work, hook, problems)?;
+            if self.run_one(hook, problems)? {
+                break;
+            }
         }
         Ok(())
     }
 
+    /// Returns true if the command failed.
     pub(crate) fn run_one(
         &mut self,
-        work: Work<'_>,
         hook: &Hook,
         problems: &mut Problems,
-    ) -> Result<(), Failure> {
+    ) -> Result<bool, Failure> {
         let command = hook.cmd.join(" ");
         run::progress(&format!("hook {command}"), 0, 0);
         match run::Program::start(&hook.cmd, false) {
             Ok(program) if hook.background => self.background.push((command, program)),
-            Ok(program) => wait(work, &command, &program, problems)?,
+            Ok(program) => return wait(&command, &program, problems),
             Err(failure) if failure.code == "denied" => {
                 let program = hook.cmd.first().cloned().unwrap_or_default();
                 if self.denied.insert(program) {
@@ -63,40 +66,33 @@ impl Hooks {
             Err(failure) => {
                 let message = format!("hook `{command}`: {}", failure.message);
                 problems.add("hook-failed", message);
+                return Ok(true);
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Waits for the job's background commands.
-    pub(crate) fn finish(
-        &mut self,
-        work: Work<'_>,
-        problems: &mut Problems,
-    ) -> Result<(), Failure> {
+    pub(crate) fn finish(&mut self, problems: &mut Problems) -> Result<(), Failure> {
         for (command, program) in self.background.drain(..) {
             run::progress(&format!("wait for hook {command}"), 0, 0);
-            wait(work, &command, &program, problems)?;
+            wait(&command, &program, problems)?;
         }
         Ok(())
     }
 }
 
-fn wait(
-    work: Work<'_>,
-    command: &str,
-    program: &run::Program,
-    problems: &mut Problems,
-) -> Result<(), Failure> {
-    let end = program.wait(ms(work.job.max_wait_ns()))?;
+/// Returns true if the command failed.
+fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Result<bool, Failure> {
+    let end = program.wait(ms(LONGEST_NS))?;
     let how = match end.exit_code {
-        0 => return Ok(()),
-        -1 => "was ended by a signal, if not by the job's maxWaitTimeout".to_owned(),
+        0 => return Ok(false),
+        -1 => "was ended by a signal, or after four hours".to_owned(),
         code => format!("ended with {code}"),
     };
     let message = format!("hook `{command}` {how}: {}", end.output.trim());
     problems.add("hook-failed", message);
-    Ok(())
+    Ok(true)
 }
 
 /// Clients that watch while a job runs, each with the kind that it watches.
@@ -154,6 +150,12 @@ fn spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
         "" => "v1",
         given => given,
     };
+    let served = found::served(&manifest::Kind {
+        api_version: api_version.to_owned(),
+        kind: watcher.kind.clone(),
+    });
+    // The requests for an unknown kind fail, and a warning says so.
+    let resource = served.map_or_else(|| watcher.kind.to_lowercase(), |served| served.name);
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let selector = watcher.label_selector.iter();
     let selector: Vec<String> = selector
@@ -167,7 +169,7 @@ fn spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
         "requests": [{"shares": 1, "plugin": plugin, "config": {
             "group": group,
             "version": version,
-            "resource": plural(&watcher.kind),
+            "resource": resource,
             "selector": selector.join(","),
         }}],
     })
@@ -222,32 +224,4 @@ fn recent_version(start_unix_us: u64) -> Option<String> {
         version.parse::<u64>().ok().filter(|_| is_recent)
     });
     versions.max().map(|version| version.to_string())
-}
-
-/// Plural name of a kind, guessed like `meta.UnsafeGuessKindToResource` of k8s.io/apimachinery does.
-fn plural(kind: &str) -> String {
-    let singular = kind.to_lowercase();
-    match singular.chars().last() {
-        _ if singular == "endpoints" => singular,
-        Some('s') => format!("{singular}es"),
-        Some('y') => format!("{}ies", singular.trim_end_matches('y')),
-        _ => format!("{singular}s"),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn kinds_have_their_plurals() {
-        for (kind, expected) in [
-            ("Pod", "pods"),
-            ("Ingress", "ingresses"),
-            ("NetworkPolicy", "networkpolicies"),
-            ("Endpoints", "endpoints"),
-        ] {
-            assert_eq!(plural(kind), expected);
-        }
-    }
 }

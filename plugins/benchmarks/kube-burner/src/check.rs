@@ -70,8 +70,8 @@ fn check_job(place: &str, job: &Job) -> Result<(), Failure> {
     if job.job_iterations == 0 && matches!(&*job.job_type, "create" | "read") {
         return Err(invalid(format!("{place}.jobIterations"), "must be above 0"));
     }
-    if !job.qps.is_finite() || job.qps < 0.0 {
-        return Err(invalid(format!("{place}.qps"), "must not be negative"));
+    if !job.qps.is_finite() {
+        return Err(invalid(format!("{place}.qps"), "is no finite number"));
     }
     if let Some(churn) = job.churn() {
         let modes = ["namespaces", "objects"];

@@ -9,7 +9,7 @@ use crate::{
     create::Creation,
     entry::Entry,
     execute::{Execution, pause},
-    file::Churn,
+    file::{Churn, Job},
     found::{Found, FoundObject},
     namespaces,
     pace::PacedBulk,
@@ -144,7 +144,7 @@ fn replace_namespaces(
         .namespaces
         .delete(&names, work, &mut execution.problems)?;
     for (found, gone) in outside {
-        found.wait_gone(gone, work.job, &mut execution.problems)?;
+        wait_gone(execution, work.job, &found, gone)?;
     }
     for entry in &mut creation.entries {
         let is_deleted = !entry.is_namespaced || entry.is_in_job_namespaces();
@@ -175,7 +175,6 @@ fn replace_objects(
         found
             .objects
             .truncate(share(churn.percent, found.objects.len()));
-        made_in.extend(found.objects.iter().map(|object| (key(object), cycle)));
         let (kind, objects) = (Kind::from(&found.kind), found.objects.iter_mut());
         for object in objects.filter(|object| object.stored.is_empty()) {
             object.stored = cluster::get(&kind, &object.namespace, &object.name)?;
@@ -193,21 +192,40 @@ fn replace_objects(
         replaced.push((found, gone));
     }
     for (found, gone) in &replaced {
-        found.wait_gone(*gone, work.job, &mut execution.problems)?;
+        wait_gone(execution, work.job, found, *gone)?;
     }
     pause("wait before creating anew", churn.delete_delay.ns)?;
     let total = replaced.iter().map(|(_, gone)| gone).sum();
     let mut bulk = PacedBulk::new(format!("create {}", work.job.name), total);
+    let mut oldest_first = Vec::new();
     let entries = creation.entries.iter_mut().filter(is_churned);
     for (entry, (found, _)) in entries.zip(&replaced) {
+        entry.pushed += found.objects.len() as u64;
         for object in &found.objects {
-            let again = Operation::create(&serde_json::from_str::<Value>(&object.stored)?);
-            bulk.push(&mut execution.limiter, again)?;
-            entry.pushed += 1;
+            let (iteration, replica) = (object.iteration, object.replica);
+            let before = made_in.insert((entry.index, iteration, replica), cycle);
+            let age = (before, entry.group_id(), iteration, entry.index, replica);
+            oldest_first.push((age, &object.stored));
         }
+    }
+    oldest_first.sort_unstable_by_key(|(age, _)| *age);
+    for (_, stored) in oldest_first {
+        let again = Operation::create(&serde_json::from_str::<Value>(stored)?);
+        bulk.push(&mut execution.limiter, again)?;
     }
     creation.finish_bulk(execution, bulk)?;
     creation.wait(execution, None)
+}
+
+/// kube-burner reads each deleted object to see that it is gone. These reads count in the job's pace, and lengthen each cycle.
+fn wait_gone(
+    execution: &mut Execution<'_>,
+    job: &Job,
+    found: &Found,
+    gone: u64,
+) -> Result<(), Failure> {
+    (0..gone).try_for_each(|_| execution.limiter.wait())?;
+    found.wait_gone(gone, job, &mut execution.problems)
 }
 
 /// What kube-burner creates in place of a deleted object: what the server had, such as a pod with its node, but for the fields

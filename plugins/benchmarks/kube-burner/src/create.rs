@@ -14,7 +14,6 @@ use crate::{
     measure::Measured,
     namespaces,
     pace::PacedBulk,
-    wait::Awaited,
 };
 
 pub(crate) struct Creation<'a> {
@@ -42,7 +41,7 @@ pub(crate) fn in_steps(execution: &mut Execution<'_>, work: Work<'_>) -> Result<
         }
         measured.report(execution, Some(&creation), done.is_ok())?;
         if done.is_ok() {
-            done = check_health(execution, work, &steps.health_check_script);
+            done = check_health(execution, &steps.health_check_script);
         }
         let is_last = done.is_err() || execution.problems.0.len() > problems;
         if !is_last {
@@ -71,21 +70,17 @@ fn report_step(job: &str, iterations: u64, began_ns: u64) {
     }
 }
 
-/// Runs `healthCheckScript`, or looks at the nodes if it is empty.
-fn check_health(
-    execution: &mut Execution<'_>,
-    work: Work<'_>,
-    script: &str,
-) -> Result<(), Failure> {
+/// Runs `healthCheckScript`, or looks at the cluster if it is empty.
+fn check_health(execution: &mut Execution<'_>, script: &str) -> Result<(), Failure> {
     if script.is_empty() {
-        return health::check_nodes(&mut execution.problems);
+        return health::check(&mut execution.problems);
     }
     let words = std::iter::once("sh").chain(script.split_whitespace());
     let hook = Hook {
         cmd: words.map(str::to_owned).collect(),
         ..Hook::default()
     };
-    execution.run_hook(work, &hook)
+    execution.run_hook(&hook)
 }
 
 impl<'a> Creation<'a> {
@@ -160,10 +155,9 @@ impl<'a> Creation<'a> {
         self.entries.iter().any(Entry::is_in_job_namespaces)
     }
 
-    /// Entries of a group; all entries if `group` is `None`.
     fn of_group(&mut self, group: Option<i64>) -> impl Iterator<Item = &mut Entry<'a>> {
         let entries = self.entries.iter_mut();
-        entries.filter(move |entry| group.is_none_or(|id| entry.group_id() == id))
+        entries.filter(move |entry| entry.is_of_group(group))
     }
 
     fn create_group(
@@ -175,15 +169,16 @@ impl<'a> Creation<'a> {
     ) -> Result<(), Failure> {
         let (work, job) = (self.work, self.work.job);
         let name = format!("create {}", job.name);
-        let needs_namespaces = self.needs_namespaces();
         let has_hook = job.hooks.iter().any(|hook| hook.when == "onEachIteration");
         if self.entries.is_empty() && !has_hook {
             return Ok(());
         }
         let waits_each = group.is_none() && job.pod_wait && !job.wait_when_finished;
-        // Churn does not delete objects that name their own namespace, so do not create them again.
-        let is_due =
-            |entry: &Entry<'_>| !is_again || !entry.is_namespaced || entry.is_in_job_namespaces();
+        // Churn does not delete objects that name their own namespace, so their names are still taken.
+        let is_due = |entry: &Entry<'_>| {
+            let is_deleted = !entry.is_namespaced || entry.is_in_job_namespaces();
+            !is_again || is_deleted || entry.has_generated_names
+        };
         let due = self.of_group(group).filter(|entry| is_due(entry));
         let total = due.map(|entry| entry.object.count(iterations)).sum();
         let mut bulk = PacedBulk::new(name.clone(), total);
@@ -194,18 +189,23 @@ impl<'a> Creation<'a> {
                 execution.hooks(work, "onEachIteration")?;
             }
             let namespace = namespaces::name_of(work, iteration);
-            if needs_namespaces && !execution.namespaces.has(&namespace) {
+            if self.needs_namespaces() && !execution.namespaces.has(&namespace) {
                 bulk.wait_begun(&mut execution.limiter)?;
                 execution.ensure_namespace(work, &namespace)?;
             }
-            let run_id = execution.run_id;
-            let due = self.of_group(group).filter(|entry| is_due(entry));
-            for entry in due.filter(|entry| entry.object.is_of(iteration)) {
-                for replica in 1..=entry.object.replicas {
-                    let object = entry.manifest(work, run_id, (iteration, replica), &namespace)?;
-                    bulk.push(&mut execution.limiter, Operation::create(&object))?;
-                    entry.pushed += 1;
+            for at in 0..self.entries.len() {
+                let is_next = |entry: &&Entry<'_>| {
+                    entry.is_of_group(group) && is_due(entry) && entry.object.is_of(iteration)
+                };
+                let Some(entry) = self.entries.get(at).filter(is_next) else {
+                    continue;
+                };
+                if !entry.is_known {
+                    self.finish_bulk(execution, bulk)?;
+                    self.start_late(execution, at, &namespace)?;
+                    bulk = PacedBulk::new(name.clone(), total);
                 }
+                self.push(execution, &mut bulk, at, (iteration, &namespace))?;
             }
             // As in kube-burner, only the first iteration of a namespace is waited for.
             if waits_each && (!job.namespaced_iterations || waited.insert(namespace)) {
@@ -219,6 +219,45 @@ impl<'a> Creation<'a> {
             }
         }
         self.finish_bulk(execution, bulk)
+    }
+
+    /// Starts an entry whose kind the server did not know when the job began.
+    fn start_late(
+        &mut self,
+        execution: &mut Execution<'_>,
+        at: usize,
+        namespace: &str,
+    ) -> Result<(), Failure> {
+        let mut kinds = self.entries.iter().map(|entry| &entry.kind.kind);
+        let has_definition = kinds.any(|kind| kind == "CustomResourceDefinition");
+        if let Some(entry) = self.entries.get_mut(at) {
+            entry.start_late(self.work, execution.run_id, has_definition)?;
+        }
+        if self.needs_namespaces() {
+            execution.ensure_namespace(self.work, namespace)?;
+        }
+        Ok(())
+    }
+
+    /// Hands over the replicas of an entry for one iteration.
+    fn push(
+        &mut self,
+        execution: &mut Execution<'_>,
+        bulk: &mut PacedBulk,
+        at: usize,
+        (iteration, namespace): (u64, &str),
+    ) -> Result<(), Failure> {
+        let Some(entry) = self.entries.get_mut(at) else {
+            return Ok(());
+        };
+        execution.namespaces.may_be_of_template |= entry.kind.kind == "Namespace";
+        for replica in 1..=entry.object.replicas {
+            let place = (iteration, replica);
+            let object = entry.manifest(self.work, execution.run_id, place, namespace)?;
+            bulk.push(&mut execution.limiter, Operation::create(&object))?;
+            entry.pushed += 1;
+        }
+        Ok(())
     }
 
     /// Waits for the end of all creations.
@@ -252,41 +291,26 @@ impl<'a> Creation<'a> {
         execution: &mut Execution<'_>,
         group: Option<i64>,
     ) -> Result<(), Failure> {
-        let (work, job) = (self.work, self.work.job);
+        let job = self.work.job;
         let max_wait_ns = job.max_wait_ns();
         let mut late = std::mem::take(&mut self.late);
         for entry in self.of_group(group) {
-            if let Some(others) = &entry.others {
-                others.wait(job, &mut execution.problems)?;
+            let problems = &mut execution.problems;
+            let (before, deadline) = (problems.0.len(), run::now_ns().saturating_add(max_wait_ns));
+            if let Some(own) = &entry.group {
+                own.wait_running(deadline, max_wait_ns, problems)?;
             }
-            let selector = entry.selector(work, execution.run_id);
-            if let Some(followed) = &mut entry.group {
-                let problems = execution.problems.0.len();
-                let deadline = run::now_ns().saturating_add(max_wait_ns);
-                followed.wait_running(deadline, max_wait_ns, &mut execution.problems)?;
-                if execution.problems.0.len() == problems && !late.contains(&entry.index) {
-                    // Each object was ready once. All must be at the same time.
-                    Awaited::own(entry.kind.clone(), selector, followed.readiness()).wait_until(
-                        deadline,
-                        job,
-                        &mut execution.problems,
-                    )?;
-                }
-                if execution.problems.0.len() > problems {
-                    followed.give_up();
-                    late.insert(entry.index);
-                }
+            let is_in_time = problems.0.len() == before && !late.contains(&entry.index);
+            if let Some(awaited) = entry.awaited.as_ref().filter(|_| is_in_time) {
+                awaited.wait_until(deadline, job, problems)?;
+            }
+            if let Some(own) = entry.group.as_mut().filter(|_| problems.0.len() > before) {
+                own.give_up();
+                late.insert(entry.index);
             }
         }
         self.late = late;
         Ok(())
-    }
-
-    /// Objects of the job that the global `waitWhenFinished` waits for.
-    pub(crate) fn awaited(&self, run_id: &str) -> Result<Vec<Awaited>, Failure> {
-        let entries = self.entries.iter();
-        let awaited = entries.map(|entry| Awaited::of(entry.object, entry.kind.clone(), run_id));
-        awaited.filter_map(Result::transpose).collect()
     }
 
     /// Deletes the objects of a group that have `gc`, with the pauses around it.
@@ -299,19 +323,18 @@ impl<'a> Creation<'a> {
         let after_ns = groups().map(|group| group.pause_after_gc.ns).max();
         pause("pause before a group is deleted", before_ns.unwrap_or(0))?;
         if groups().any(|group| group.gc) {
-            self.delete(execution, |entry| {
-                entry.group_id() == id && entry.object.group.gc
-            })?;
+            let is_to_go = |entry: &Entry<'_>| entry.group_id() == id && entry.object.group.gc;
+            self.delete(execution, is_to_go, self.work.job.wait_for_deletion)?;
             pause("pause after a group is deleted", after_ns.unwrap_or(0))?;
         }
         Ok(())
     }
 
-    /// Deletes the objects of some entries, and waits until they are gone.
     fn delete(
         &mut self,
         execution: &mut Execution<'_>,
         is_to_go: impl Fn(&Entry<'_>) -> bool,
+        waits: bool,
     ) -> Result<(), Failure> {
         let (work, problems) = (self.work, &mut execution.problems);
         let mut leaving = Vec::new();
@@ -324,18 +347,18 @@ impl<'a> Creation<'a> {
             }
             leaving.push((found, count));
         }
-        for (found, count) in leaving {
-            found.wait_gone(count, work.job, problems)?;
+        for (found, count) in leaving.iter().filter(|_| waits) {
+            found.wait_gone(*count, work.job, problems)?;
         }
         Ok(())
     }
 
     pub(crate) fn delete_all(&mut self, execution: &mut Execution<'_>) -> Result<(), Failure> {
         let work = self.work;
-        let has_found_namespaces = execution.namespaces.has_found();
-        self.delete(execution, |entry| {
-            has_found_namespaces || !entry.is_in_job_namespaces()
-        })?;
+        let is_by_kind = execution.source.file.global.deletion_strategy == "gvr";
+        let takes_all = is_by_kind || execution.namespaces.has_found();
+        let is_to_go = |entry: &Entry<'_>| takes_all || !entry.is_in_job_namespaces();
+        self.delete(execution, is_to_go, true)?;
         let names = execution.namespaces.of_job(work);
         execution
             .namespaces

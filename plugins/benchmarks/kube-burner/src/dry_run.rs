@@ -48,6 +48,9 @@ fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
         )
     }));
     for (object, template) in job.objects.iter().zip(templates) {
+        if job.job_type == "create" && object.replicas == 0 {
+            continue;
+        }
         let Some(template) = template.as_ref().filter(|_| job.job_type == "create") else {
             let what = if object.kind.is_empty() {
                 &object.kube_virt_op

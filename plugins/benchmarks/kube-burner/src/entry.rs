@@ -7,6 +7,7 @@ use workload::{Group, GroupOptions, label, manifest};
 use crate::{
     execute::{JOB_LABEL, RUN_LABEL, UUID_LABEL, Work},
     file::Object,
+    namespaces,
     template::ObjectTemplate,
     wait::{Awaited, Wait},
 };
@@ -15,6 +16,10 @@ const INDEX_LABEL: &str = "kube-burner.io/index";
 const ITERATION_LABEL: &str = "kube-burner.io/job-iteration";
 const REPLICA_LABEL: &str = "kube-burner.io/replica";
 const GROUP_LABEL: &str = "kube-burner.io/group";
+
+/// Longest time from the creation of a CustomResourceDefinition until its kind is served.
+const DEFINITION_NS: u64 = 30_000_000_000;
+const LOOK_MS: u64 = 200;
 
 /// Kinds whose pods and machines get the labels of the object, and where those labels are written. As in kube-burner,
 /// only a StatefulSet gets them in its selector, too.
@@ -36,13 +41,16 @@ pub(crate) struct Entry<'a> {
     template: &'a ObjectTemplate,
     document: usize,
     pub(crate) kind: manifest::Kind,
+    /// False while the server lacks the kind: an earlier object of the job may define it.
+    pub(crate) is_known: bool,
+    pub(crate) has_generated_names: bool,
     pub(crate) is_namespaced: bool,
     /// Namespace in the manifest; empty if the objects go into the job's namespaces.
     pub(crate) own_namespace: String,
     /// Follows the objects until they are ready; none if the job does not wait for them.
     pub(crate) group: Option<Group>,
-    /// Other objects that the job waits for, by `waitOptions`.
-    pub(crate) others: Option<Awaited>,
+    /// Objects that must all be ready at the end of a wait. Those of other entries and jobs may be among them.
+    pub(crate) awaited: Option<Awaited>,
     /// Number of creations in the present bulk.
     pub(crate) pushed: u64,
 }
@@ -52,7 +60,7 @@ impl<'a> Entry<'a> {
     pub(crate) fn start_all(work: Work<'a>, run_id: &str) -> Result<Vec<Self>, Failure> {
         let mut entries = Vec::new();
         for (object, template) in work.job.objects.iter().zip(work.templates) {
-            let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
+            let Some(template) = template else {
                 continue;
             };
             for (document, first) in template.objects(run_id, 0, 1)?.iter().enumerate() {
@@ -62,36 +70,85 @@ impl<'a> Entry<'a> {
                     template,
                     document,
                     kind: manifest::Kind::of(first),
-                    is_namespaced: true,
+                    is_known: false,
+                    has_generated_names: first["metadata"]["name"].is_null(),
+                    is_namespaced: false,
                     own_namespace: template.own_namespace(document, first),
                     group: None,
-                    others: None,
+                    awaited: None,
                     pushed: 0,
                 };
-                entry.is_namespaced = entry.may_have_namespace(work, run_id)?;
-                match Wait::of(object, first, run_id)? {
-                    Wait::Nothing => {}
-                    Wait::Own(readiness) => {
-                        entry.group = Some(Group::start(&GroupOptions {
-                            name: &format!("{} of {}", entry.kind.kind, work.job.name),
-                            kind: &entry.kind,
-                            readiness: &readiness,
-                            namespace: "",
-                            selector: &entry.selector(work, run_id),
-                            labels: &[
-                                label("job", &work.job.name),
-                                label("kind", &entry.kind.kind),
-                                label("object", entry.index.to_string()),
-                            ],
-                            has_generated_names: false,
-                        })?);
-                    }
-                    Wait::Others(awaited) => entry.others = Some(awaited),
+                match entry.start(work, run_id) {
+                    Err(failure) if failure.code == "no-such-kind" => {}
+                    started => started?,
                 }
                 entries.push(entry);
             }
         }
         Ok(entries)
+    }
+
+    /// Starts an entry whose kind was unknown. A server needs a moment before it serves a new definition.
+    pub(crate) fn start_late(
+        &mut self,
+        work: Work<'_>,
+        run_id: &str,
+        has_definition: bool,
+    ) -> Result<(), Failure> {
+        let end_ns = run::now_ns() + if has_definition { DEFINITION_NS } else { 0 };
+        loop {
+            match self.start(work, run_id) {
+                Err(failure) if failure.code == "no-such-kind" && run::now_ns() < end_ns => {
+                    workload::meanwhile::sleep(LOOK_MS)?;
+                }
+                started => return started,
+            }
+        }
+    }
+
+    fn start(&mut self, work: Work<'_>, run_id: &str) -> Result<(), Failure> {
+        self.is_namespaced = self.may_have_namespace(work, run_id)?;
+        let first = self.manifest(work, run_id, (0, 1), "")?;
+        if let Some(wait) = Wait::of(self.object, &first, run_id)? {
+            self.follow(work, run_id, wait, &first)?;
+        }
+        self.is_known = true;
+        Ok(())
+    }
+
+    fn follow(
+        &mut self,
+        work: Work<'_>,
+        run_id: &str,
+        Wait { own, mut awaited }: Wait,
+        first: &Value,
+    ) -> Result<(), Failure> {
+        if self.is_namespaced && self.object.wait_options.kind.is_empty() {
+            let names = match &*self.own_namespace {
+                "" => namespaces::all_of(work),
+                own => [own.to_owned()].into(),
+            };
+            awaited.namespaces = Some(names);
+        }
+        self.awaited = Some(awaited);
+        // A template may name another job in its labels. The entry's selector then finds none of its objects.
+        let is_selected = first["metadata"]["labels"][JOB_LABEL] == *work.job.name;
+        if let Some(readiness) = own.filter(|_| is_selected) {
+            self.group = Some(Group::start(&GroupOptions {
+                name: &format!("{} of {}", self.kind.kind, work.job.name),
+                kind: &self.kind,
+                readiness: &readiness,
+                namespace: "",
+                selector: &self.selector(work, run_id),
+                labels: &[
+                    label("job", &work.job.name),
+                    label("kind", &self.kind.kind),
+                    label("object", self.index.to_string()),
+                ],
+                has_generated_names: false,
+            })?);
+        }
+        Ok(())
     }
 
     /// Label selector of the objects that this entry creates.
@@ -114,6 +171,11 @@ impl<'a> Entry<'a> {
 
     pub(crate) fn group_id(&self) -> i64 {
         self.object.group.id
+    }
+
+    /// `None` stands for all groups.
+    pub(crate) fn is_of_group(&self, group: Option<i64>) -> bool {
+        group.is_none_or(|id| self.group_id() == id)
     }
 
     /// True if the objects are deleted with the job's namespaces.

@@ -11,7 +11,7 @@ use crate::{
     create::{self, Creation},
     file::{Hook, Job},
     health,
-    measure::Measured,
+    measure::{self, Measured},
     namespaces::Namespaces,
     observe, others,
     pace::Limiter,
@@ -48,6 +48,8 @@ pub(crate) struct Execution<'a> {
     pub(crate) churn_ns: Option<(u64, u64)>,
     /// True once pods have been told which connections to try for `netpolLatency`.
     pub(crate) has_probed: Cell<bool>,
+    /// Measurements that have had objects to measure.
+    pub(crate) measured_names: BTreeSet<&'static str>,
     hooks: Hooks,
     /// Warnings that need not be repeated for each iteration.
     told: BTreeSet<String>,
@@ -88,6 +90,7 @@ pub(crate) fn run(
         namespace_limiter: Limiter::of(&none),
         churn_ns: None,
         has_probed: Cell::new(false),
+        measured_names: BTreeSet::new(),
         hooks: Hooks::default(),
         told: BTreeSet::new(),
         measured: None,
@@ -98,7 +101,7 @@ pub(crate) fn run(
         .map(|(job, templates)| Work { job, templates })
         .collect();
     if source.file.global.cluster_health {
-        health::check_nodes(&mut execution.problems)?;
+        health::check(&mut execution.problems)?;
         if let Some(why) = execution.problems.0.first() {
             return Ok(Verdict::failed(why.clone()));
         }
@@ -125,6 +128,7 @@ pub(crate) fn run(
     for (job, awaited) in std::mem::take(&mut execution.awaited_at_end) {
         awaited.wait(job, &mut execution.problems)?;
     }
+    measure::note_unjudged(&execution);
     profiles.judge(&windows, &mut execution.problems)?;
     Ok(match execution.problems.0.first() {
         Some(first) => Verdict::failed(first.clone()),
@@ -192,8 +196,8 @@ impl<'a> Execution<'a> {
         let mut cleaned = Ok(());
         if let Some(creation) = &mut creation {
             if self.source.file.global.wait_when_finished {
-                let awaited = creation.awaited(self.run_id)?;
-                let awaited = awaited.into_iter().map(|awaited| (job, awaited));
+                let entries = creation.entries.iter();
+                let awaited = entries.filter_map(|entry| Some((job, entry.awaited.clone()?)));
                 self.awaited_at_end.extend(awaited);
             }
             if is_whole && job.gc {
@@ -210,11 +214,12 @@ impl<'a> Execution<'a> {
         if job.gc {
             self.hooks(work, "afterCleanup")?;
         }
-        self.hooks.finish(work, &mut self.problems)?;
+        self.hooks.finish(&mut self.problems)?;
         report_job(job, start_ns, end_ns, self.problems.0.len() - problems);
         summary::report(job);
         Ok(Window {
             job: job.name.clone(),
+            has_metrics: !job.skip_indexing,
             start_ns,
             end_ns,
         })
@@ -260,8 +265,8 @@ impl<'a> Execution<'a> {
         self.hooks.run(work, moment, &mut self.problems)
     }
 
-    pub(crate) fn run_hook(&mut self, work: Work<'_>, hook: &Hook) -> Result<(), Failure> {
-        self.hooks.run_one(work, hook, &mut self.problems)
+    pub(crate) fn run_hook(&mut self, hook: &Hook) -> Result<(), Failure> {
+        self.hooks.run_one(hook, &mut self.problems).map(drop)
     }
 
     pub(crate) fn ensure_namespace(&mut self, work: Work<'_>, name: &str) -> Result<(), Failure> {

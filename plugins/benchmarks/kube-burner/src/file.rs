@@ -7,6 +7,9 @@ use serde_json::{Map, Value};
 
 use crate::{duration::Duration, observe::Observe, steps::Steps};
 
+/// The default of kube-burner's `--timeout`, which limits hooks, and waits without a limit of their own.
+pub(crate) const LONGEST_NS: u64 = 4 * 60 * 60 * 1_000_000_000;
+
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct File {
@@ -32,6 +35,8 @@ pub struct Global {
     pub wait_when_finished: bool,
     /// Do nothing unless the cluster is healthy.
     pub cluster_health: bool,
+    /// With `gvr`, a job deletes its objects kind by kind before its namespaces.
+    pub deletion_strategy: String,
     #[serde(flatten)]
     pub(crate) rest: Map<String, Value>,
 }
@@ -45,6 +50,8 @@ pub struct MetricsEndpoint {
     pub alerts: Vec<String>,
     /// Files with queries for metrics.
     pub metrics: Vec<String>,
+    /// Between two looks at an expression; 0 = 30 seconds.
+    pub step: Duration,
     #[serde(flatten)]
     pub(crate) rest: Map<String, Value>,
 }
@@ -62,7 +69,7 @@ pub struct Job {
     /// Objects a second; see [`Job::per_sec`].
     pub qps: f64,
     /// See [`Job::at_once`].
-    pub burst: u64,
+    pub burst: i64,
     /// Namespace; with `namespacedIterations` the prefix of its names.
     pub namespace: String,
     pub namespaced_iterations: bool,
@@ -99,6 +106,8 @@ pub struct Job {
     pub measurements: Vec<Measurement>,
     /// Measure the next job together with this one.
     pub metrics_aggregate: bool,
+    /// Write no documents about this job.
+    pub skip_indexing: bool,
     /// When the job's time ends: `afterJob`, `afterJobPause` or `afterMeasurements`.
     pub metrics_closing: String,
     /// Pull the images of a job that creates before the first job.
@@ -147,6 +156,7 @@ impl Default for Job {
             incremental_load: None,
             measurements: Vec::new(),
             metrics_aggregate: false,
+            skip_indexing: false,
             metrics_closing: "afterJobPause".to_owned(),
             pre_load_images: true,
             pre_load_period: Duration::of_minutes(10),
@@ -168,14 +178,25 @@ impl Job {
 
     /// Objects that may be due at once; client-go's default if the job sets none.
     pub(crate) fn at_once(&self) -> u64 {
-        if self.burst > 0 { self.burst } else { 10 }
+        if self.burst > 0 {
+            self.burst.unsigned_abs()
+        } else {
+            10
+        }
     }
 
     pub(crate) fn max_wait_ns(&self) -> u64 {
         match u64::try_from(self.max_wait_timeout.ns) {
             Ok(ns) if ns > 0 => ns,
-            _ => 4 * 60 * 60 * 1_000_000_000,
+            _ => LONGEST_NS,
         }
+    }
+
+    /// Iterations of the job, or of its last step.
+    pub(crate) fn most_iterations(&self) -> u64 {
+        let steps = self.incremental_load.as_ref();
+        let last = steps.and_then(|steps| steps.iterations(self.job_iterations).pop());
+        last.unwrap_or(self.job_iterations)
     }
 
     /// True if each iteration handles all kinds before the next begins.

@@ -20,14 +20,44 @@ const CAPTURES: [&str; 2] = [
 /// Versions to try if the server does not serve the one in the file: kube-burner looks only at the group.
 const VERSIONS: [&str; 3] = ["v1", "v2", "v1beta1"];
 
-/// Follows objects of a kind. If the server has another version of its group, `kind` gets that one.
+/// A resource, as the server's discovery describes it.
+#[derive(Deserialize)]
+pub(crate) struct Served {
+    /// As in paths: `pods`.
+    pub(crate) name: String,
+    kind: String,
+}
+
+/// The resource of a kind, which kube-burner's files may write in lower case.
+pub(crate) fn served(kind: &manifest::Kind) -> Option<Served> {
+    let root = if kind.group().is_empty() {
+        "api"
+    } else {
+        "apis"
+    };
+    let call = cluster::Call::fetch(&format!("/{root}/{}", kind.api_version), workload::NOW);
+    let mut list: Value = serde_json::from_slice(&workload::reply(&call.ok()?).ok()?.body).ok()?;
+    let resources: Vec<Served> = serde_json::from_value(list.get_mut("resources")?.take()).ok()?;
+    let is_named = |one: &Served| one.kind == kind.kind || one.kind.to_lowercase() == kind.kind;
+    let mut whole = resources.into_iter().filter(|one| !one.name.contains('/'));
+    whole.find(is_named)
+}
+
+/// Follows objects of a kind. If the server has another spelling, or another version of its group, `kind` gets that one.
 pub(crate) fn follow(
     kind: &mut manifest::Kind,
     options: impl Fn(Kind) -> TrackerOptions,
 ) -> Result<Tracker, Failure> {
     let is_unknown = |started: &Result<Tracker, Failure>| matches!(started, Err(failure) if failure.code == "no-such-kind");
     let started = Tracker::start(&options(Kind::from(&*kind)));
-    if !is_unknown(&started) || kind.group().is_empty() {
+    if !is_unknown(&started) {
+        return started;
+    }
+    if let Some(served) = served(kind).filter(|served| served.kind != kind.kind) {
+        kind.kind = served.kind;
+        return Tracker::start(&options(Kind::from(&*kind)));
+    }
+    if kind.group().is_empty() {
         return started;
     }
     for version in VERSIONS {

@@ -3,8 +3,20 @@
 use kperf_sdk::benchmark::prelude::*;
 use workload::Problems;
 
-/// Adds a problem for the first node that is not ready, or short of something. A server that lists its nodes is healthy.
-pub(crate) fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
+/// Adds a problem if the API server or a node is not healthy.
+pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
+    let why = match workload::reply(&cluster::Call::fetch("/healthz", workload::NOW)?) {
+        Ok(reply) if reply.body == b"ok" => return check_nodes(problems),
+        Ok(reply) => String::from_utf8_lossy(&reply.body).into_owned(),
+        Err(failure) if failure.code == "interrupted" => return Err(failure),
+        Err(failure) => failure.message,
+    };
+    problems.add("unhealthy", format!("the API server is not healthy: {why}"));
+    Ok(())
+}
+
+/// Adds a problem for the first node that is not ready, or short of something.
+fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
     let nodes = Kind::new("v1", "Node");
     let options = TrackerOptions::new("health of nodes", nodes, Scope::everywhere())
         .milestone(Milestone::new("created"))

@@ -1,6 +1,8 @@
 //! kube-burner's measurements: how long the objects of a job take to reach their conditions, even if the job did not
 //! create them itself.
 
+use std::collections::BTreeSet;
+
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked};
 
@@ -132,7 +134,9 @@ impl Followed {
             let is_of_job = job.all(|job| namespaces::is_of(job, &object.namespace));
             let was_ready = || {
                 let stamp = required.and_then(|at| object.stamps.get(at));
-                stamp.is_some_and(|stamp| stamp.api_unix_us > 0)
+                // An instance that ran before the job changes when it is stopped, which is no start.
+                let is_instance = self.measure.kind == "VirtualMachineInstance";
+                stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_instance))
             };
             if is_of_job && (is_new || has_changed && was_ready()) {
                 each(&object, !is_new);
@@ -179,6 +183,19 @@ fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<Stri
     let message = format!("{name} is not measured: {}", failure.message);
     run::report_finding("warning", "not-measured", &message);
     Ok(has_limits.then(|| format!("{name} is not measured, so its thresholds are not kept")))
+}
+
+/// Warns of thresholds that no job had objects for. kube-burner passes them, too.
+pub(crate) fn note_unjudged(execution: &Execution<'_>) {
+    let file = &execution.source.file;
+    let of_jobs = file.jobs.iter().flat_map(|job| &job.measurements);
+    let all = file.global.measurements.iter().chain(of_jobs);
+    let limited = all.filter(|one| !one.thresholds.is_empty() && conditions(&one.name).is_some());
+    let names: BTreeSet<&str> = limited.map(|one| &*one.name).collect();
+    for name in names.difference(&execution.measured_names) {
+        let message = format!("{name} has measured no objects, so its thresholds were not judged");
+        run::report_finding("warning", "not-measured", &message);
+    }
 }
 
 /// The measurements of a job, while it runs.
@@ -230,8 +247,8 @@ impl Measured {
                     Err(why) => unjudged.extend(give_up(&name, !thresholds.is_empty(), why)?),
                 }
             }
-            if name == "pvcLatency" {
-                growth = Some(Growth::start(execution, job)?);
+            if name == growth::NAME {
+                growth = Some(Growth::start(execution, job, &thresholds)?);
             }
             for measure in MEASURES.iter().filter(|known| known.name == name) {
                 let is_of_job = measure.jobs.is_empty() || measure.jobs.contains(&&*job.job_type);
@@ -240,8 +257,7 @@ impl Measured {
                 }
                 match Followed::start(execution, job, measure, &thresholds) {
                     Err(failure) if failure.code == "no-such-kind" => {
-                        let message = format!("{name} is not measured: {}", failure.message);
-                        run::report_finding("warning", "not-measured", &message);
+                        unjudged.extend(give_up(&name, !thresholds.is_empty(), failure)?);
                         break;
                     }
                     started => followed.push(started?),
@@ -288,11 +304,19 @@ impl Measured {
             self.catch_up(creation)?;
         }
         workload::meanwhile::set(None);
-        if let Some(growth) = &self.growth {
-            growth.report(&self.job);
+        if let Some(missed) = self
+            .growth
+            .as_ref()
+            .and_then(|growth| growth.report(&self.job))
+        {
+            execution.measured_names.insert(growth::NAME);
+            for message in missed.into_iter().filter(|_| is_whole) {
+                execution.problems.add("threshold-exceeded", message);
+            }
         }
         if let Some(policies) = self.policies.take().filter(|_| is_whole) {
             let has_limits = policies.has_limits();
+            execution.measured_names.insert(policies::NAME);
             let missed = match policies.finish(execution, &self) {
                 Ok(missed) => missed,
                 Err(why) => Vec::from_iter(give_up(policies::NAME, has_limits, why)?),
@@ -317,6 +341,7 @@ impl Measured {
             }
             // Without such objects, the job had nothing to measure.
             if followed.count() > 0 {
+                execution.measured_names.insert(followed.measure.name);
                 for missed in self.judge(followed, &machines, is_whole)? {
                     execution.problems.add("threshold-exceeded", missed);
                 }
@@ -371,7 +396,9 @@ impl Measured {
                 continue;
             }
             if reached.is_none_or(|count| count.reached == 0) {
-                missed.extend(own.iter().map(|threshold| {
+                // No claim is meant to be lost.
+                let own = own.iter().filter(|_| *name != "Lost");
+                missed.extend(own.map(|threshold| {
                     format!(
                         "{}: nothing was seen to be {name}, so its threshold of {} is not kept",
                         measure.name,

@@ -1,7 +1,7 @@
 //! Namespaces of jobs. A namespace from before the run is used, but neither it nor its earlier objects are ever
 //! deleted.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label, ms, namespaces};
@@ -12,9 +12,21 @@ use crate::{
     pace::Limiter,
 };
 
-/// Namespaces that jobs use, each with the job that created it; `None` if it existed before the run.
+/// Namespaces that jobs use.
 #[derive(Default)]
-pub(crate) struct Namespaces(BTreeMap<String, Option<String>>);
+pub(crate) struct Namespaces {
+    /// The job that created each namespace; `None` if it existed before the run.
+    creators: BTreeMap<String, Option<String>>,
+    /// True once a template has created a namespace, which a later job may use as its own.
+    pub(crate) may_be_of_template: bool,
+}
+
+pub(crate) fn all_of(work: Work<'_>) -> BTreeSet<String> {
+    let last = work.job.most_iterations().saturating_sub(1);
+    let step = work.job.iterations_per_namespace.max(1);
+    let firsts = (0..=number_of(work, last)).map(|number| number * step);
+    firsts.map(|iteration| name_of(work, iteration)).collect()
+}
 
 pub(crate) fn name_of(work: Work<'_>, iteration: u64) -> String {
     let prefix = work.job.namespace_prefix();
@@ -51,21 +63,21 @@ pub(crate) fn is_of(job: &Job, namespace: &str) -> bool {
 
 impl Namespaces {
     pub(crate) fn has(&self, name: &str) -> bool {
-        self.0.contains_key(name)
+        self.creators.contains_key(name)
     }
 
     /// True if a job uses a namespace from before the run.
     pub(crate) fn has_found(&self) -> bool {
-        self.0.values().any(Option::is_none)
+        self.creators.values().any(Option::is_none)
     }
 
     pub(crate) fn is_of_job(&self, name: &str, work: Work<'_>) -> bool {
-        let creator = self.0.get(name).and_then(Option::as_ref);
+        let creator = self.creators.get(name).and_then(Option::as_ref);
         creator == Some(&work.job.name)
     }
 
     pub(crate) fn of_job(&self, work: Work<'_>) -> Vec<String> {
-        let names = self.0.keys();
+        let names = self.creators.keys();
         names
             .filter(|name| self.is_of_job(name, work))
             .cloned()
@@ -94,6 +106,11 @@ impl Namespaces {
         labels.extend(own.map(|(key, value)| label(key, text(value))));
         let creator = loop {
             match create(name, &labels, job) {
+                // The host answers with success for a namespace that the run has created before.
+                Ok(()) if self.may_be_of_template => {
+                    let creator = &stored(name)?["metadata"]["labels"][JOB_LABEL];
+                    break Some(creator.as_str().unwrap_or(&job.name).to_owned());
+                }
                 Ok(()) => break Some(job.name.clone()),
                 Err(failure) if matches!(&*failure.code, "already-exists" | "conflict") => {
                     if !is_leaving(name)? {
@@ -107,7 +124,7 @@ impl Namespaces {
                 Err(failure) => return Err(failure),
             }
         };
-        self.0.insert(name.to_owned(), creator);
+        self.creators.insert(name.to_owned(), creator);
         Ok(())
     }
 
@@ -120,7 +137,7 @@ impl Namespaces {
     ) -> Result<(), Failure> {
         for name in names {
             cluster::delete_namespace(name)?;
-            self.0.remove(name);
+            self.creators.remove(name);
         }
         let deadline = run::now_ns().saturating_add(work.job.max_wait_ns());
         namespaces::wait_gone(names, deadline, problems)
@@ -128,7 +145,7 @@ impl Namespaces {
 
     /// Forgets a namespace that a job of type `delete` has deleted.
     pub(crate) fn forget(&mut self, name: &str) {
-        self.0.remove(name);
+        self.creators.remove(name);
     }
 }
 

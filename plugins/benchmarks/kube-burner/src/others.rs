@@ -207,10 +207,6 @@ fn patch(
         }
         _ => "strategic",
     };
-    if let Some(fields) = body.as_object_mut() {
-        fields.remove("apiVersion");
-        fields.remove("kind");
-    }
     let kind = Kind::from(kind);
     let (namespace, name) = (&*target.namespace, &*target.name);
     Ok(Some(Operation::patch(

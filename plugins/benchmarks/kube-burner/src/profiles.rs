@@ -1,7 +1,7 @@
 //! Alert profiles and metrics profiles that `metricsEndpoints` name, judged by the Prometheus of `--prometheus`.
 //!
 //! An alert fires when its expression had a value at any step of a job; of a metric the mean over each job is reported,
-//! and of an `instant` one its last value.
+//! and of an `instant` one its value at the end.
 
 use std::collections::BTreeMap;
 
@@ -22,6 +22,8 @@ const MOST_SERIES: usize = 1000;
 /// When a job ran, by the clock of the run.
 pub(crate) struct Window {
     pub(crate) job: String,
+    /// False for a job with `skipIndexing`, of which only alerts are judged.
+    pub(crate) has_metrics: bool,
     pub(crate) start_ns: u64,
     pub(crate) end_ns: u64,
 }
@@ -37,7 +39,7 @@ fn seconds(ns: u64) -> u64 {
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
-#[serde(rename_all = "camelCase", default)]
+#[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct Query {
     /// PromQL of an alert.
     expr: String,
@@ -51,6 +53,9 @@ struct Query {
     instant: bool,
     /// Report the value at the start of the job, too.
     capture_start: bool,
+    /// The `step` of the endpoint; 0 = [`STEP_S`].
+    #[serde(skip)]
+    step_s: u64,
 }
 
 #[derive(Debug, Default)]
@@ -71,8 +76,12 @@ impl Profiles {
     ) -> Result<Self, Failure> {
         let mut profiles = Self::default();
         let named = file.metrics_endpoints.iter().flatten();
-        let named = named.flat_map(|endpoint| endpoint.alerts.iter().chain(&endpoint.metrics));
-        for name in named.filter(|name| !name.is_empty()) {
+        let named = named.flat_map(|endpoint| {
+            let step_s = seconds(u64::try_from(endpoint.step.ns).unwrap_or(0));
+            let names = endpoint.alerts.iter().chain(&endpoint.metrics);
+            names.map(move |name| (name, step_s))
+        });
+        for (name, step_s) in named.filter(|(name, _)| !name.is_empty()) {
             if profiles.names.contains(name) {
                 continue;
             }
@@ -88,12 +97,13 @@ impl Profiles {
             let queries = documents.into_iter().next().unwrap_or_default();
             let queries: Vec<Query> =
                 serde_json::from_value(queries).map_err(|error| wrong(&error))?;
+            let queries = queries.into_iter().map(|query| Query { step_s, ..query });
             profiles.queries.extend(queries);
         }
         Ok(profiles)
     }
 
-    /// Warns about profiles that are not evaluated.
+    /// Warns if there is no Prometheus to ask. With one, refuses a profile that is not there, as kube-burner does.
     pub(crate) fn note_unjudged(&mut self) -> Result<(), Failure> {
         if self.names.is_empty() {
             return Ok(());
@@ -111,22 +121,29 @@ impl Profiles {
             // Other failures are reported when an expression is evaluated.
             _ => {}
         }
-        for name in &self.missing {
-            let message =
-                format!("alerts and metrics of {name} are not looked at: there is no such file");
-            run::report_finding("warning", "not-measured", &message);
+        match self.missing.first() {
+            Some(name) => {
+                let message =
+                    format!("{name} cannot be read; profiles are files beside the configuration");
+                Err(invalid("metricsEndpoints", message))
+            }
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Evaluates the profiles over the time of each job.
     pub(crate) fn judge(&self, windows: &[Window], problems: &mut Problems) -> Result<(), Failure> {
         for window in windows {
-            for query in &self.queries {
+            let is_due = |query: &&Query| window.has_metrics || !query.expr.is_empty();
+            for query in self.queries.iter().filter(is_due) {
                 run::progress(&format!("ask Prometheus about job {}", window.job), 0, 0);
                 let now_ns = run::now_ns();
                 if query.instant && query.capture_start {
-                    let expression = query.at_start(window, now_ns, &self.environment)?;
+                    let expression = query.at(
+                        window,
+                        now_ns.saturating_sub(window.start_ns),
+                        &self.environment,
+                    )?;
                     if let Ok(samples) = prometheus::query(&expression) {
                         query.report(window, "-start", &samples);
                     }
@@ -159,29 +176,31 @@ impl Query {
         now_ns: u64,
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
-        let length = window.length_s();
-        let ago = seconds(now_ns.saturating_sub(window.end_ns));
+        let ago_ns = now_ns.saturating_sub(window.end_ns);
         let function = match (&*self.expr, self.instant) {
-            ("", true) => "last_over_time",
+            ("", true) => return self.at(window, ago_ns, environment),
             ("", false) => "avg_over_time",
-            _ => "max_over_time",
+            // Other functions drop the names of metrics, and fail for series that differ only in these.
+            _ => "last_over_time",
         };
         let expression = self.rendered(window, environment)?;
+        let (length, ago) = (window.length_s(), seconds(ago_ns));
+        let step = if self.step_s > 0 { self.step_s } else { STEP_S };
         // With a step longer than the job, no moment of the job might be looked at.
-        let step = STEP_S.min(length);
+        let step = step.min(length);
         Ok(format!(
             "{function}(({expression})[{length}s:{step}s] offset {ago}s)"
         ))
     }
 
-    /// The expression at the start of a job.
-    fn at_start(
+    /// The expression at a moment of the past.
+    fn at(
         &self,
         window: &Window,
-        now_ns: u64,
+        ago_ns: u64,
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
-        let ago = seconds(now_ns.saturating_sub(window.start_ns));
+        let ago = seconds(ago_ns);
         let expression = self.rendered(window, environment)?;
         Ok(format!(
             "last_over_time(({expression})[1s:1s] offset {ago}s)"
@@ -205,15 +224,22 @@ impl Query {
             "" => &self.query,
             expr => expr,
         };
-        render(text, &variables)
+        let mut text = render(text, &variables)?;
+        // A comment would swallow the parenthesis that follows.
+        if text.contains('#') {
+            text.push('\n');
+        }
+        Ok(text)
     }
 
     fn report(&self, window: &Window, suffix: &str, samples: &[prometheus::Sample]) {
         let name = format!("{}{suffix}", self.metric_name);
         for sample in samples.iter().take(MOST_SERIES) {
             let mut labels = vec![label("job", &window.job)];
-            let own = sample.labels.iter().filter(|label| label.key != "job");
-            labels.extend(own.cloned());
+            labels.extend(sample.labels.iter().map(|own| match &*own.key {
+                "job" => label("series_job", &own.value),
+                _ => own.clone(),
+            }));
             run::report_metric(&name, sample.value, "", &labels);
         }
         if samples.len() > MOST_SERIES {

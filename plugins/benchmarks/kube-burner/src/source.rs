@@ -26,7 +26,7 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct Source {
     pub file: File,
-    /// Templates of each job's objects; `None` for an object without one.
+    /// Templates of each job's objects; `None` for an object without one, or without replicas.
     pub templates: Vec<Vec<Option<ObjectTemplate>>>,
     /// Sentences about what is left out.
     pub notes: Vec<String>,
@@ -106,6 +106,14 @@ pub fn read(
             job.name = format!("job-{at}");
         }
     }
+    let of_jobs = file.jobs.iter_mut().flat_map(|job| &mut job.measurements);
+    let measurements = file.global.measurements.iter_mut().chain(of_jobs);
+    for threshold in measurements.flat_map(|one| &mut one.thresholds) {
+        // The name of this condition in kube-burner's documents.
+        if threshold.condition_type == "IPAssigned" {
+            "LoadBalancer".clone_into(&mut threshold.condition_type);
+        }
+    }
     check::all(&file).map_err(placed)?;
     // Without the key, the file measures what others do.
     if names_jobs && file.jobs.is_empty() {
@@ -120,6 +128,7 @@ pub fn read(
     let (templates, missing) = templates(&file, path, &functions, read_file)?;
     let all = || templates.iter().flatten().flatten();
     notes.extend(all().filter_map(ObjectTemplate::key_twice));
+    notes.extend(all().filter_map(ObjectTemplate::more_documents));
     let texts: Vec<&Template> = std::iter::once(&template)
         .chain(all().map(ObjectTemplate::template))
         .collect();
@@ -258,13 +267,19 @@ fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads a file that may be named without its folder, like some in kube-burner's own examples.
+/// Reads a file that is named from the configuration's folder, or without its folder `templates`, like some in kube-burner's
+/// own examples, or from a folder above, in which kube-burner would be started.
 pub(crate) fn beside(folder: &str, name: &str, read_file: ReadFile<'_>) -> Result<String, Failure> {
     if name.starts_with('/') {
         return read_file(name);
     }
     read_file(&paths::join(folder, name)).or_else(|error| {
-        read_file(&paths::join(folder, &format!("templates/{name}"))).map_err(|_| error)
+        let rooted = format!("/{name}");
+        let below = rooted.rsplit_once(&format!("/{folder}/"));
+        let from_above = below.map_or(name.to_owned(), |(_, rest)| paths::join(folder, rest));
+        read_file(&paths::join(folder, &format!("templates/{name}")))
+            .or_else(|_| read_file(&from_above))
+            .map_err(|_| error)
     })
 }
 
@@ -287,6 +302,10 @@ fn templates(
     for job in &file.jobs {
         let mut of_job = Vec::new();
         for object in &job.objects {
+            if job.job_type == "create" && object.replicas == 0 {
+                of_job.push(None);
+                continue;
+            }
             let name = &object.object_template;
             let template = match text_of(job, folder, name, read_file)? {
                 Some(text) => {

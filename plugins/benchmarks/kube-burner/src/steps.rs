@@ -1,8 +1,9 @@
 //! `incrementalLoad`: a job that is run in steps of more and more iterations.
 
 use serde::Deserialize;
+use serde_json::{Value, json};
 
-use crate::duration::Duration;
+use crate::{duration::Duration, summary::set};
 
 /// More steps are certainly an error in the file.
 const MOST_STEPS: usize = 10_000;
@@ -72,6 +73,26 @@ impl Steps {
             steps.push(at);
         }
         steps
+    }
+
+    /// The steps as kube-burner writes them into `jobSummary`.
+    pub(crate) fn document(&self) -> Value {
+        let Pattern {
+            kind,
+            linear,
+            exponential,
+        } = &self.pattern;
+        let linear = json!({"minSteps": linear.min_steps, "stepSize": linear.step_size});
+        let exponential = json!({
+            "base": exponential.base, "maxIncrease": exponential.max_increase, "warmupSteps": exponential.warmup_steps,
+        });
+        set(json!({
+            "startIterations": self.start_iterations,
+            "totalIterations": self.total_iterations,
+            "stepDelay": self.step_delay.ns,
+            "pattern": set(json!({"type": kind, "linear": set(linear), "exponential": set(exponential)})),
+            "healthCheckScript": self.health_check_script,
+        }))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::{duration::Duration, file::Job};
+use crate::{duration::Duration, file::Job, steps::Steps};
 
 /// Reports `jobConfig`, with the names and defaults of kube-burner's `config.Job`. As there, what is not set is left out,
 /// and durations are nanoseconds.
@@ -44,6 +44,8 @@ pub(crate) fn report(job: &Job) {
         "errorOnVerify": job.error_on_verify,
         "preLoadImages": job.pre_load_images && !deletes,
         "preLoadPeriod": ns(job.pre_load_period),
+        "skipIndexing": job.skip_indexing,
+        "incrementalLoad": job.incremental_load.as_ref().map(Steps::document),
         "defaultMissingKeysWithZero": job.default_missing_keys_with_zero,
         "executionMode": mode,
         "objectDelay": ns(job.object_delay),
@@ -63,7 +65,7 @@ fn ns(duration: Duration) -> Value {
 }
 
 /// Leaves out what Go's `omitempty` does.
-fn set(mut fields: Value) -> Value {
+pub(crate) fn set(mut fields: Value) -> Value {
     let is_set = |value: &Value| match value {
         Value::Null => false,
         Value::Bool(value) => *value,

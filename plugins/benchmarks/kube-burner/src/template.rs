@@ -17,6 +17,8 @@ pub struct ObjectTemplate {
     iterations_at_once: u64,
     /// Namespaces that the documents name without a template action; see [`Self::own_namespace`].
     namespaces: Vec<String>,
+    /// Number of documents that kube-burner finds before it renders the template.
+    written: usize,
     /// True if a variable without a value is printed as `<no value>`.
     takes_missing: bool,
 }
@@ -31,7 +33,8 @@ impl ObjectTemplate {
     ) -> Result<Self, Failure> {
         let template = Template::parse(name, text, functions)
             .map_err(|error| invalid("config", format!("job {}: {error}", job.name)))?;
-        let namespaces = match manifest::documents(&without_actions(text)) {
+        let bare = without_actions(text);
+        let namespaces = match manifest::documents(&bare) {
             Ok(documents) if !job.namespace.is_empty() => {
                 documents.iter().map(namespace_of).collect()
             }
@@ -43,6 +46,7 @@ impl ObjectTemplate {
             variables: object.input_vars.clone(),
             iterations_at_once: object.repeat_every_n_iterations.max(1),
             namespaces,
+            written: documents_until_empty(&bare),
             takes_missing: job.default_missing_keys_with_zero,
         })
     }
@@ -118,6 +122,18 @@ impl ObjectTemplate {
         ))
     }
 
+    /// A warning if rendering gives documents that kube-burner would not create.
+    pub(crate) fn more_documents(&self) -> Option<String> {
+        let (all, written) = (self.documents("", 0, 1).ok()?.len(), self.written);
+        let name = self.template.name();
+        (1..all).contains(&written).then(|| {
+            format!(
+                "{name} has {all} documents when rendered, and all are created; kube-burner creates only {written}, as it counts \
+                 them before rendering, and up to the first empty one"
+            )
+        })
+    }
+
     pub fn documents(
         &self,
         run_id: &str,
@@ -147,6 +163,16 @@ impl ObjectTemplate {
 fn namespace_of(object: &Value) -> String {
     let named = object.pointer("/metadata/namespace");
     named.and_then(Value::as_str).unwrap_or_default().to_owned()
+}
+
+fn documents_until_empty(text: &str) -> usize {
+    let lines: Vec<&str> = text.lines().collect();
+    let documents = lines.split(|line| line.starts_with("---"));
+    let has_content = |line: &&str| !line.trim().is_empty() && !line.trim().starts_with('#');
+    let documents = documents.filter(|lines| !lines.is_empty());
+    documents
+        .take_while(|lines| lines.iter().any(has_content))
+        .count()
 }
 
 /// The text that kube-burner examines before rendering: each line without everything from its first `{{` to its last

@@ -1,5 +1,7 @@
 //! What a job waits for: objects of the kinds that kube-burner knows, or what `waitOptions` say.
 
+use std::collections::BTreeSet;
+
 use kperf_sdk::benchmark::prelude::*;
 use workload::{
     Problems, invalid, manifest,
@@ -15,6 +17,9 @@ use crate::{
 
 /// Between two looks at objects.
 const LOOK_MS: u64 = 500;
+
+/// Servers leave this field out if it is 0.
+const READY_REPLICAS: &str = "/status/readyReplicas";
 
 /// Kinds that kube-burner waits for, with their usual API versions. Objects of any other kind are ready at once.
 const KINDS: [(&str, &str); 16] = [
@@ -44,7 +49,13 @@ fn api_version(kind: &str) -> Option<&'static str> {
 /// When an object is ready; `None` for kinds that kube-burner does not wait for. Like kube-burner, looks only at the name
 /// of the kind, not at its group.
 fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
-    let object = json!({"apiVersion": api_version(kind)?, "kind": kind, "spec": spec});
+    // kube-burner counts the ready pods of a Deployment, not the available ones, so `minReadySeconds` delays nothing.
+    let rule = if kind == "Deployment" {
+        "ReplicaSet"
+    } else {
+        kind
+    };
+    let object = json!({"apiVersion": api_version(kind)?, "kind": rule, "spec": spec});
     let checks = match kind {
         "Build" | "BuildConfig" => {
             let ended = json!(["Complete", "Failed", "Error", "Cancelled"]);
@@ -68,7 +79,14 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
 fn checks_of(readiness: &Readiness) -> Vec<Check> {
     let mut milestones = readiness.milestones.iter();
     let ready = milestones.find(|milestone| milestone.name == readiness.running);
-    ready.map_or_else(Vec::new, |ready| ready.checks.clone())
+    let mut checks = ready.map_or_else(Vec::new, |ready| ready.checks.clone());
+    // After a scale-down, kube-burner waits until the surplus of pods is gone.
+    for check in &mut checks {
+        if check.path == READY_REPLICAS && check.op == Op::AtLeastField {
+            check.op = Op::EqualsField;
+        }
+    }
+    checks
 }
 
 /// The number of the first of an object's `customStatusPaths` that is not supported, and the reason.
@@ -85,28 +103,37 @@ fn status_checks(object: &Object) -> Result<Vec<Check>, Failure> {
 }
 
 /// What a job waits for after it has created an object.
-pub(crate) enum Wait {
-    Nothing,
-    /// The created objects themselves.
-    Own(Readiness),
-    Others(Awaited),
+pub(crate) struct Wait {
+    /// When each created object is ready; `None` if `waitOptions` name other objects.
+    pub(crate) own: Option<Readiness>,
+    pub(crate) awaited: Awaited,
 }
 
 impl Wait {
-    /// `first` is the first object to be created.
-    pub(crate) fn of(object: &Object, first: &Value, run_id: &str) -> Result<Self, Failure> {
+    /// `first` is the first object to be created. `None` if the job does not wait.
+    pub(crate) fn of(
+        object: &Object,
+        first: &Value,
+        run_id: &str,
+    ) -> Result<Option<Self>, Failure> {
         let (options, kind) = (&object.wait_options, manifest::Kind::of(first));
-        let checks = status_checks(object)?;
-        let names_others = checks.is_empty() && !["", &*kind.kind].contains(&&*options.kind);
-        Ok(if !object.wait {
-            Self::Nothing
-        } else if names_others || !options.label_selector.is_empty() {
-            Awaited::of(object, kind, run_id)?.map_or(Self::Nothing, Self::Others)
-        } else if checks.is_empty() {
-            readiness(&kind.kind, &first["spec"]).map_or(Self::Nothing, Self::Own)
+        let Some(mut awaited) = Awaited::of(object, kind.clone(), run_id)? else {
+            return Ok(None);
+        };
+        let has_paths = !options.custom_status_paths.is_empty();
+        // In a job that creates, kube-burner looks for `customStatusPaths` in the created kind, whatever `kind` says.
+        let names_others = !has_paths && awaited.kind.kind != kind.kind;
+        let own = if names_others || !options.label_selector.is_empty() {
+            None
+        } else if has_paths {
+            Some(Readiness::of(first, Some(&awaited.checks)))
         } else {
-            Self::Own(Readiness::of(first, Some(&checks)))
-        })
+            readiness(&kind.kind, &first["spec"])
+        };
+        if own.is_some() {
+            awaited.kind = kind;
+        }
+        Ok(Some(Self { own, awaited }))
     }
 }
 
@@ -115,6 +142,8 @@ impl Wait {
 pub(crate) struct Awaited {
     pub(crate) kind: manifest::Kind,
     selector: String,
+    /// Only objects in these namespaces count; `None` = in all.
+    pub(crate) namespaces: Option<BTreeSet<String>>,
     pub(crate) checks: Vec<Check>,
     /// A field with a time, and the earliest time that counts.
     pub(crate) since: Option<(&'static str, String)>,
@@ -156,19 +185,10 @@ impl Awaited {
         Ok(object.wait.then(|| Self {
             kind,
             selector: format!("{RUN_LABEL}={run_id}{labels}"),
+            namespaces: None,
             checks,
             since: None,
         }))
-    }
-
-    /// The objects that a job created with this selector.
-    pub(crate) fn own(kind: manifest::Kind, selector: String, readiness: &Readiness) -> Self {
-        Self {
-            kind,
-            selector,
-            checks: checks_of(readiness),
-            since: None,
-        }
     }
 
     pub(crate) fn wait(&self, job: &Job, problems: &mut Problems) -> Result<(), Failure> {
@@ -237,7 +257,12 @@ impl Awaited {
             let deleted = object.stamps.first();
             deleted.is_some_and(|deleted| deleted.received_ns > 0)
         };
-        for object in workload::tracked::objects(tracker).filter(|object| !is_gone(object)) {
+        let is_within = |object: &Tracked| {
+            let names = self.namespaces.as_ref();
+            names.is_none_or(|names| names.contains(&object.namespace))
+        };
+        let objects = workload::tracked::objects(tracker);
+        for object in objects.filter(|object| !is_gone(object) && is_within(object)) {
             let field = |path: &str| {
                 let at = paths.binary_search(&path).ok()?;
                 serde_json::from_str(object.captures.get(at)?).ok()
@@ -249,6 +274,7 @@ impl Awaited {
     }
 
     fn is_ready(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
+        let field = &|path: &str| field(path).or((path == READY_REPLICAS).then(|| 0.into()));
         let is_new = |(path, earliest): &(&str, String)| {
             let changed = field(path);
             // All times of the API have the same format, so that comparing their texts is enough.

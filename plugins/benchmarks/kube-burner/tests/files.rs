@@ -315,6 +315,20 @@ fn templates_read_files_and_share_blocks() {
 }
 
 #[test]
+fn templates_are_named_from_the_folder_in_which_kube_burner_is_started() {
+    let objects =
+        json!([{"objectTemplate": "all/work/sub/pod.yml"}, {"objectTemplate": "pod.yml"}]);
+    let source = read(&json!({"config": "sub/jobs.yml"}), move |path| match path {
+        "sub/jobs.yml" => {
+            Ok(json!({"jobs": [{"qps": -1, "burst": -1, "objects": objects}]}).to_string())
+        }
+        "sub/pod.yml" => Ok(POD.to_owned()),
+        _ => Err(Failure::new("not-found", format!("there is no {path}"))),
+    });
+    assert!(source.unwrap().templates[0].iter().all(Option::is_some));
+}
+
+#[test]
 fn values_are_those_of_gos_readers() {
     let files = &[
         (

@@ -137,10 +137,11 @@ pub fn place(object: &mut Value, namespace: &str) {
     };
     if namespace.is_empty() {
         metadata.remove("namespace");
-    } else {
-        metadata
-            .entry("namespace")
-            .or_insert_with(|| Value::from(namespace));
+    } else if metadata
+        .get("namespace")
+        .is_none_or(|own| own.is_null() || own == "")
+    {
+        metadata.insert("namespace".to_owned(), namespace.into());
     }
 }
 

@@ -5,7 +5,15 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 
-use crate::{execute::Execution, file::Job};
+use super::limit;
+use crate::{
+    execute::Execution,
+    file::{Job, Threshold},
+};
+
+pub(super) const NAME: &str = "pvcLatency";
+/// The name in thresholds; documents have `Resize`.
+pub(super) const CONDITION: &str = "Resized";
 
 const ASKED: &str = "/spec/resources/requests/storage";
 const GIVEN: &str = "/status/capacity/storage";
@@ -13,10 +21,17 @@ const GIVEN: &str = "/status/capacity/storage";
 const MOST_SIZES: usize = 15;
 
 /// Claims that the patches of a job let grow.
-pub(super) struct Growth(Vec<Tracker>);
+pub(super) struct Growth {
+    claims: Vec<Tracker>,
+    thresholds: Vec<Threshold>,
+}
 
 impl Growth {
-    pub(super) fn start(execution: &Execution<'_>, job: &Job) -> Result<Self, Failure> {
+    pub(super) fn start(
+        execution: &Execution<'_>,
+        job: &Job,
+        thresholds: &[Threshold],
+    ) -> Result<Self, Failure> {
         let source = execution.source;
         let own = source.file.jobs.iter().position(|one| one.name == job.name);
         let templates = own.and_then(|at| source.templates.get(at));
@@ -46,15 +61,24 @@ impl Growth {
             });
             claims.push(Tracker::start(&options)?);
         }
-        Ok(Self(claims))
+        let own = thresholds
+            .iter()
+            .filter(|one| one.condition_type == CONDITION);
+        Ok(Self {
+            claims,
+            thresholds: own.cloned().collect(),
+        })
     }
 
-    pub(super) fn report(&self, job: &str) {
-        let mut times_ns = Vec::new();
-        for tracker in &self.0 {
+    /// Reports the times. Returns sentences about limits that were not kept; `None` if no claim was asked to grow.
+    pub(super) fn report(&self, job: &str) -> Option<Vec<String>> {
+        let (mut times_ns, mut all) = (Vec::new(), 0);
+        for tracker in &self.claims {
             tracker.stop();
             for claim in workload::tracked::objects(tracker) {
                 let pairs = claim.stamps.chunks_exact(2);
+                let asked = pairs.clone().filter_map(<[Stamp]>::first);
+                all += asked.filter(|asked| asked.exact).count() as u64;
                 times_ns.extend(pairs.filter_map(|pair| match pair {
                     [asked, given] if asked.exact && given.exact => {
                         given.received_ns.checked_sub(asked.received_ns)
@@ -67,6 +91,10 @@ impl Growth {
             let labels = [label("job", job), label("condition", "Resize")];
             run::report_distribution("pvc_latency", &labels, &times_ns);
         }
+        let latency = limit::latency(&times_ns, all);
+        let own = self.thresholds.iter();
+        let missed = own.filter_map(|one| limit::judge(NAME, one, &latency, &times_ns));
+        (all > 0).then(|| missed.collect())
     }
 }
 

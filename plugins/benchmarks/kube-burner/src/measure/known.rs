@@ -4,7 +4,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use super::{
     documents::{self, CAPTURES, Names},
-    policies,
+    growth, policies,
 };
 use crate::file::Job;
 
@@ -22,8 +22,8 @@ pub(super) struct Measure {
     /// Types of jobs that have this measurement; empty = all.
     pub(super) jobs: &'static [&'static str],
     /// Conditions by kube-burner's name, each with the condition to look for: `Ready`, `no/MemoryPressure` for one that
-    /// must be false, `phase/Running`, `has/status/x` for a field that must exist, `is/status/x` for one that must be
-    /// true, `seen` for the object itself. Empty if only helper pods could see it.
+    /// must be false, `phase/Running`, `has/status/x` for a field that must exist, `at/status/x` if that field is the time,
+    /// `is/status/x` for one that must be true, `seen` for the object itself. Empty if only helper pods could see it.
     pub(super) conditions: &'static [(&'static str, &'static str)],
     /// The condition that most objects have reached once a job has waited for them; empty if there is none.
     pub(super) awaited: &'static str,
@@ -202,7 +202,7 @@ pub(super) const MEASURES: &[Measure] = &[
         objects: Objects::Labelled,
         jobs: &["create", "patch"],
         conditions: &[
-            ("StartTime", "has/status/startTime"),
+            ("StartTime", "at/status/startTime"),
             ("Complete", "Complete"),
         ],
         awaited: "Complete",
@@ -357,7 +357,8 @@ pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
     }
     let known = MEASURES.iter().filter(|known| known.name == measurement);
     let conditions = known.flat_map(|known| known.conditions);
-    let conditions: Vec<&str> = conditions.map(|(name, _)| *name).collect();
+    let mut conditions: Vec<&str> = conditions.map(|(name, _)| *name).collect();
+    conditions.extend((measurement == growth::NAME).then_some(growth::CONDITION));
     Some(conditions).filter(|conditions| !conditions.is_empty())
 }
 
@@ -420,7 +421,8 @@ impl Measure {
 
     /// True if objects of earlier jobs count, too, once they have changed. kube-burner's file for tests of deletions relies on it.
     pub(super) fn counts_changed(&self) -> bool {
-        self.name == "podLatency"
+        let kinds = ["Job", "DataVolume", "Node", "VirtualMachineInstance"];
+        self.name == "podLatency" || kinds.contains(&self.kind)
     }
 
     /// True if the objects of other jobs have to be left out.
@@ -454,20 +456,24 @@ fn milestone(name: &str, condition: &str) -> Milestone {
     if let Some(phase) = condition.strip_prefix("phase/") {
         // An object that runs was pending before, even if no event showed it.
         let later = PHASES.into_iter().skip_while(|known| *known != phase);
-        return Milestone::new(name).when(Check::one_of("/status/phase", later));
+        let stamp = format!("/status/phaseTransitionTimestamps/[phase={phase}]");
+        return Milestone::new(name)
+            .when(Check::one_of("/status/phase", later))
+            .api_time(format!("{stamp}/phaseTransitionTimestamp"));
     }
-    Milestone::new(name).when(match condition.split_once('/') {
-        Some(("has", field)) => Check::exists(format!("/{field}")),
-        Some(("is", field)) => Check::equals(format!("/{field}"), true),
-        Some((_, condition)) => Check::equals(
-            format!("/status/conditions/[type={condition}]/status"),
-            "False",
-        ),
-        None => {
-            let changed = format!("/status/conditions/[type={condition}]/lastTransitionTime");
-            return Milestone::new(name)
-                .when(Check::condition(condition))
-                .api_time(changed);
-        }
-    })
+    let of = |kind: &str, field: &str| format!("/status/conditions/[type={kind}]/{field}");
+    let milestone = Milestone::new(name);
+    match condition.split_once('/') {
+        Some(("has", field)) => milestone.when(Check::exists(format!("/{field}"))),
+        Some(("at", field)) => milestone
+            .when(Check::exists(format!("/{field}")))
+            .api_time(format!("/{field}")),
+        Some(("is", field)) => milestone.when(Check::equals(format!("/{field}"), true)),
+        Some((_, condition)) => milestone
+            .when(Check::equals(of(condition, "status"), "False"))
+            .api_time(of(condition, "lastTransitionTime")),
+        None => milestone
+            .when(Check::condition(condition))
+            .api_time(of(condition, "lastTransitionTime")),
+    }
 }

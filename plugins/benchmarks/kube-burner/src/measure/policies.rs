@@ -49,13 +49,6 @@ impl Policies {
             None
         };
         let Some(probes) = probes else {
-            if job.metrics_aggregate {
-                let message = format!(
-                    "job {} has metricsAggregate, so that the policies of the next job are not looked at",
-                    job.name
-                );
-                return Err(Failure::new("invalid", message));
-            }
             return Ok(None);
         };
         if execution.has_probed.replace(true) {

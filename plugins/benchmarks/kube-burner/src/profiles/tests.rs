@@ -5,6 +5,7 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
     let s = 1_000_000_000;
     let window = |start_ns, end_ns| Window {
         job: "j".to_owned(),
+        has_metrics: true,
         start_ns,
         end_ns,
     };
@@ -19,11 +20,29 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
     };
     assert_eq!(
         over(&alert, 5 * s, 155 * s, 160 * s),
-        "max_over_time((rate(x[2m]) > 1)[150s:30s] offset 5s)"
+        "last_over_time((rate(x[2m]) > 1)[150s:30s] offset 5s)"
     );
     assert_eq!(
         over(&alert, 0, 2 * s, 2 * s),
-        "max_over_time((rate(x[2s]) > 1)[2s:2s] offset 0s)"
+        "last_over_time((rate(x[2s]) > 1)[2s:2s] offset 0s)"
+    );
+    let fine = Query {
+        expr: "up == 0 # down".to_owned(),
+        step_s: 1,
+        ..Query::default()
+    };
+    assert_eq!(
+        over(&fine, 0, 40 * s, 40 * s),
+        "last_over_time((up == 0 # down\n)[40s:1s] offset 0s)"
+    );
+    let instant = Query {
+        query: "up".to_owned(),
+        instant: true,
+        ..Query::default()
+    };
+    assert_eq!(
+        over(&instant, 0, 150 * s, 160 * s),
+        "last_over_time((up)[1s:1s] offset 10s)"
     );
     // Metrics have seconds.
     let metric = Query {
@@ -50,5 +69,17 @@ fn profiles_that_are_not_there_are_named() {
     assert_eq!(
         (profiles.missing, profiles.queries.len()),
         (vec!["gone.yml".to_owned()], 2)
+    );
+}
+
+#[test]
+fn a_misspelt_key_does_not_disarm_an_alert() {
+    let file = json!({"metricsEndpoints": [{"alerts": ["a.yml"]}]});
+    let file: File = serde_json::from_value(file).unwrap();
+    let read = Profiles::read(&file, "", &|_| Ok("- {expr: x, severty: error}".to_owned()));
+    let refused = read.unwrap_err().message;
+    assert!(
+        refused.contains("a.yml: unknown field `severty`"),
+        "{refused}"
     );
 }

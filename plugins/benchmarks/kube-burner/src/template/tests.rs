@@ -33,3 +33,21 @@ fn a_namespace_that_the_template_fills_in_is_the_jobs() {
     assert_eq!(documents[1]["metadata"]["namespace"], "filled");
     assert_eq!(template.own_namespace(1, &documents[1]), "");
 }
+
+#[test]
+fn documents_that_kube_burner_would_leave_out_are_told() {
+    let told = |text: &str| {
+        template(text, serde_json::json!({"inputVars": {"all": [1, 2, 3]}})).more_documents()
+    };
+    assert_eq!(told("---\na: 1\n---\nb: {{.Replica}}\n"), None);
+    for (text, says) in [
+        ("a: 1\n---\n# no more\n---\nb: 2\n", "has 2 documents"),
+        (
+            "{{range .all}}a: {{.}}\nb: 1\n---\n{{end}}",
+            "has 3 documents",
+        ),
+    ] {
+        let told = told(text).unwrap();
+        assert!(told.contains(says) && told.contains("only 1"), "{told}");
+    }
+}

@@ -56,7 +56,7 @@ impl Probes {
         let is_policy = |object: &Value| object["kind"] == "NetworkPolicy";
         let mut sources = Vec::new();
         for (object, template) in work.job.objects.iter().zip(work.templates) {
-            if let Some(template) = template.as_ref().filter(|_| object.replicas > 0)
+            if let Some(template) = template
                 && template.objects(run_id, 0, 1)?.iter().any(is_policy)
             {
                 sources.push((object, template));

@@ -1,0 +1,22 @@
+# Does a job delete a namespace that the template of another job made? Where does an object with an empty namespace go?
+jobs:
+- name: first
+  namespace: first
+  qps: 2
+  burst: 1
+  preLoadImages: false
+  cleanup: false
+  objects:
+  - {objectTemplate: objects/namespace.yml}
+  - {objectTemplate: objects/placed.yml, inputVars: {place: shared}}
+  - {objectTemplate: objects/placed.yml, inputVars: {place: ""}}
+- name: second
+  namespace: shared
+  namespacedIterations: false
+  qps: 50
+  burst: 50
+  preLoadImages: false
+  cleanup: false
+  gc: true
+  objects:
+  - {objectTemplate: objects/configmap.yml}

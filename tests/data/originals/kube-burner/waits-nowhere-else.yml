@@ -1,0 +1,14 @@
+# Does a job wait for pods in other namespaces? And for its own, if their template names another job?
+jobs:
+- {name: stuck, namespace: stuck, qps: 50, burst: 50, preLoadImages: false, waitWhenFinished: false, objects: [{objectTemplate: objects/stuck.yml}]}
+- name: next
+  namespace: next
+  qps: 50
+  burst: 50
+  preLoadImages: false
+  maxWaitTimeout: 2m
+  verifyObjects: false
+  objects:
+  - {objectTemplate: objects/pod.yml, waitOptions: {labelSelector: {kube-burner.io/replica: "1"}}}
+  - {objectTemplate: objects/other-job.yml}
+- {name: last, namespace: last, qps: 50, burst: 50, preLoadImages: false, objects: [{objectTemplate: objects/configmap.yml}]}
