@@ -91,6 +91,8 @@ pub struct BulkOutcome {
     pub succeeded: u64,
     /// Operations that failed for good.
     pub failed: u64,
+    /// Those of `failed` whose object exists already.
+    pub already_existing: u64,
     /// Actions started late because `in_flight` was used up.
     pub late: u64,
     /// Tries after the first.

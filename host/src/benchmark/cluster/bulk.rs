@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use kperf_cluster::{
     Change, Operation as ApiOperation,
+    api::Code,
     session::bulk::{self, Bulk},
 };
 use kperf_load::measure::{Finding, Level, Severity, Verdict};
@@ -109,13 +110,21 @@ fn for_plugin(outcome: &bulk::BulkOutcome) -> BulkOutcome {
     let phase = &outcome.phase;
     let seconds = phase.length.as_secs_f64();
     let errors = phase.series.iter().flat_map(|series| &series.errors);
-    let messages = outcome.messages.values().flatten();
+    // The class `http/409` does not tell existing objects from conflicts, so existing objects are also counted apart.
+    let existing = (Code::AlreadyExists.to_string(), outcome.already_existing);
+    let errors = errors
+        .map(|(class, count)| (class.clone(), *count))
+        .chain((outcome.already_existing > 0).then_some(existing));
+    // Plugins may forgive existing objects, so the messages of all other failures come first.
+    let mut classes: Vec<_> = outcome.messages.iter().collect();
+    classes.sort_by_key(|(class, _)| outcome.already_existing > 0 && *class == "http/409");
+    let messages = classes.into_iter().flat_map(|(_, messages)| messages);
     BulkOutcome {
         actions: outcome.actions,
         succeeded: outcome.succeeded,
         failed: outcome.failed,
         errors: errors
-            .map(|(class, count)| (class.clone(), count.to_string()).into())
+            .map(|(class, count)| (class, count.to_string()).into())
             .collect(),
         messages: messages.take(MOST_MESSAGES).cloned().collect(),
         length_ns: u64::try_from(phase.length.as_nanos()).unwrap_or(u64::MAX),

@@ -30,6 +30,8 @@ pub(super) struct Record {
     last_answer: Option<Instant>,
     series: BTreeMap<String, Series>,
     messages: BTreeMap<String, Vec<String>>,
+    already_existing: u64,
+    conflicts: usize,
     pub(super) actions: u64,
     pub(super) started_actions: u64,
     pub(super) late: u64,
@@ -87,14 +89,22 @@ impl Record {
         let series = self.series.entry(name.to_owned());
         let series = series.or_insert_with(|| Series::empty(name));
         series.failed += 1;
+        self.already_existing += u64::from(failure.code == Code::AlreadyExists);
         let class = bounded_class(&series.errors, &failure.class);
         *series.errors.entry(class).or_default() += 1;
         if self.messages.len() >= MAX_CLASSES && !self.messages.contains_key(&failure.class) {
             return;
         }
         let messages = self.messages.entry(failure.class.clone()).or_default();
-        if messages.len() < MAX_MESSAGES {
-            messages.push(failure.message.clone());
+        let mut at = messages.len();
+        // Objects that exist already have the same class as conflicts, and must not crowd their messages out.
+        if failure.code == Code::Conflict {
+            at = at.min(self.conflicts);
+            self.conflicts += 1;
+        }
+        if at < MAX_MESSAGES {
+            messages.insert(at, failure.message.clone());
+            messages.truncate(MAX_MESSAGES);
         }
     }
 
@@ -150,6 +160,7 @@ impl Record {
             actions: self.actions,
             succeeded: sum(|series| series.succeeded),
             failed: sum(|series| series.failed),
+            already_existing: self.already_existing,
             late: self.late,
             retries: sum(retries),
             messages: self.messages,

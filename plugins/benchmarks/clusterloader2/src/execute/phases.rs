@@ -245,24 +245,25 @@ fn judge(outcome: &BulkOutcome) -> Option<String> {
         let errors = outcome.errors.iter().filter(|one| one.key == class);
         errors.filter_map(|one| one.value.parse::<u64>().ok()).sum()
     };
-    // Conflicts, as over a quota, have the status 409, too. Only the messages tell them apart.
-    let is_conflict = |message: &String| message.starts_with("Operation cannot be fulfilled");
-    let there_already = match outcome.messages.iter().any(is_conflict) {
-        true => 0,
-        false => count("http/409"),
-    };
-    if outcome.failed <= there_already {
+    let failed = outcome.failed.saturating_sub(count("already-exists"));
+    if failed == 0 {
         return None;
     }
     let hint = match count("http/500") + count("http/504") {
         0 => "",
         _ => " (ClusterLoader2 would have tried again after 500 and 504)",
     };
+    // The messages about objects that exist already come last.
+    let messages: Vec<_> = outcome
+        .messages
+        .iter()
+        .take(failed as usize)
+        .cloned()
+        .collect();
     Some(format!(
-        "{} of {} operations failed{hint}: {}",
-        outcome.failed - there_already,
+        "{failed} of {} operations failed{hint}: {}",
         outcome.succeeded + outcome.failed,
-        outcome.messages.join("; ")
+        messages.join("; ")
     ))
 }
 
