@@ -82,6 +82,14 @@ pub struct Churn {
     pub duration_ns: u64,
 }
 
+impl Churn {
+    /// The pause before the next cycle, if there is one. perfscale-load-generator looks at the time before the pause, so
+    /// the last cycle may begin after the end.
+    pub fn next_pause_ns(&self, left_ns: u64) -> Option<u64> {
+        (left_ns > 0 && self.replaced > 0).then_some(self.pause_ns)
+    }
+}
+
 /// Where a template comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
@@ -266,7 +274,8 @@ impl Object {
         let is_single = key == "object";
         // The template of a single workload may name the namespace itself.
         if !is_single {
-            check_namespace(&key, &namespace_prefix)?;
+            let key = format!("{key}.inputVars.namespace");
+            check_namespace(&key, &namespace_prefix, true)?;
         }
         for name in ["iteration", "replica"] {
             // A single workload has no iterations.
@@ -298,22 +307,25 @@ fn read_checks(key: &str, checks: &[CheckConfig]) -> Result<Vec<Check>, Failure>
         .collect()
 }
 
-/// Checks the prefix of a DNS label, which must leave room for a suffix of up to 20 digits.
-pub(crate) fn check_namespace(object_key: &str, prefix: &str) -> Result<(), Failure> {
-    let key = format!("{object_key}.inputVars.namespace");
-    if prefix.is_empty() {
-        let message = "is required: a text, the prefix of the namespace to create objects in";
+/// Checks a DNS label, or the prefix of one, which must leave room for a suffix of up to 10 digits.
+pub(crate) fn check_namespace(key: &str, name: &str, is_prefix: bool) -> Result<(), Failure> {
+    let (most, what, verb) = match is_prefix {
+        true => (52, "prefix", "begin"),
+        false => (63, "name", "be"),
+    };
+    if name.is_empty() {
+        let message =
+            format!("is required: a text, the {what} of the namespace to create objects in");
         return Err(invalid(key, message));
     }
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    let ends = |end: Option<char>| end.is_some_and(|c| c.is_ascii_alphanumeric());
-    if prefix.len() > 52
-        || !prefix.chars().all(allowed)
-        || !ends(prefix.chars().next())
-        || !ends(prefix.chars().last())
+    if name.len() > most
+        || !name.chars().all(allowed)
+        || name.starts_with('-')
+        || name.ends_with('-')
     {
         let message = format!(
-            "{prefix:?} cannot begin a namespace's name: at most 52 lower-case letters, digits and -, \
+            "{name:?} cannot {verb} a namespace's name: at most {most} lower-case letters, digits and -, \
              a letter or digit at both ends"
         );
         return Err(invalid(key, message));

@@ -226,10 +226,19 @@ impl ObjectPlan {
             let written = sample
                 .pointer("/metadata/namespace")
                 .and_then(Value::as_str);
-            if let Some(written) = written.filter(|name| !name.is_empty()) {
-                written.clone_into(&mut plan.object.namespace_prefix);
+            let object = &mut plan.object;
+            let mut source = "inputVars.namespace";
+            if let Some(written) =
+                written.filter(|name| !name.is_empty() && *name != object.namespace_prefix)
+            {
+                written.clone_into(&mut object.namespace_prefix);
+                source = match object.source {
+                    Source::Text(_) => "objectTemplate",
+                    Source::File(_) => "templateFile",
+                };
             }
-            check_namespace(&plan.object.key, &plan.object.namespace_prefix)?;
+            let key = format!("{}.{source}", object.key);
+            check_namespace(&key, &object.namespace_prefix, false)?;
         }
         let first = plan.manifest(1, plan.first_replica)?;
         warnings.extend(warnings_about(&first, &name, &plan.object.key));

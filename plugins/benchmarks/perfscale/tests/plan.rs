@@ -653,3 +653,33 @@ fn single_workloads_have_the_defaults_of_perfscale() {
         assert_eq!(workload.workload.max_wait_ns, 300_000_000_000);
     }
 }
+
+#[test]
+fn the_namespace_of_a_single_workload_is_a_whole_name() {
+    let in_namespace = |name: &str| {
+        let text = POD.replace("{{.namespace}}", name);
+        let object = json!({"objectTemplate": text, "inputVars": {"namespace": "mine"}});
+        plan(json!({"count": 2, "object": object}))
+    };
+    let longest = "a".repeat(63);
+    let planned = in_namespace(&longest).unwrap();
+    assert!(planned.workloads[0].namespaces(1).iter().eq([&longest]));
+    for name in ["Bad", &"a".repeat(64)] {
+        let failure = in_namespace(name).unwrap_err();
+        assert_eq!(failure.find_hint("key"), Some("object.objectTemplate"));
+        assert!(failure.message.contains("at most 63"), "{failure:?}");
+    }
+}
+
+/// `Run` in perfscale-load-generator's `steady-state.go` looks at its timeout before the pause, not after it.
+#[test]
+fn the_last_cycle_of_a_steady_state_may_begin_after_its_timeout() {
+    let churn = |replaced| Churn {
+        replaced,
+        pause_ns: 30,
+        duration_ns: 100,
+    };
+    assert_eq!(churn(1).next_pause_ns(1), Some(30));
+    assert_eq!(churn(1).next_pause_ns(0), None);
+    assert_eq!(churn(0).next_pause_ns(100), None);
+}

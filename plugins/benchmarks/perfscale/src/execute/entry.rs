@@ -100,12 +100,12 @@ impl<'p> Entry<'p> {
         let mut cycles = 0_u32;
         loop {
             let left_ns = end_ns.saturating_sub(run::now_ns());
-            if left_ns == 0 || churn.replaced == 0 {
+            let Some(pause_ns) = churn.next_pause_ns(left_ns) else {
                 run::progress("hold the steady state", 0, 0);
                 run::sleep(ms(left_ns))?;
                 break;
-            }
-            run::sleep(ms(churn.pause_ns))?;
+            };
+            run::sleep(ms(pause_ns))?;
             let old = self.plan.manifests(iteration);
             let deletions = old.numbered(oldest, churn.replaced).map(|manifest| {
                 let manifest = manifest?;
