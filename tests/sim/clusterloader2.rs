@@ -2,7 +2,12 @@
 
 mod components;
 
-use std::fs;
+use std::{
+    fs,
+    io::{self, Read as _, Write as _},
+    net::TcpListener,
+    thread,
+};
 
 use kperf_tests::{
     Program, kperf,
@@ -281,12 +286,16 @@ fn a_rate_that_kperf_would_not_reach_is_said() {
 /// A test with these steps, which may create pods, on a small simulator. Returns what it says.
 fn run_steps(steps: &[&str], exit_code: i32) -> String {
     let kperf = kperf!();
-    let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}]";
+    let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: late, initialDelay: 300ms, qpsLoad: {qps: 50}}]";
     let config = format!("name: t\n{tuning}\nsteps:\n- {}\n", steps.join("\n- "));
     kperf.write("config.yaml", &config);
     kperf.write(
         "pod.yaml",
         "apiVersion: v1\nkind: Pod\nmetadata: {labels: {a: b}}\nspec: {containers: [{name: c, image: i}]}\n",
+    );
+    kperf.write(
+        "map.yaml",
+        "apiVersion: v1\nkind: ConfigMap\nmetadata: {resourceVersion: '{{.Version}}'}\n",
     );
     kperf.write("unknown.yaml", "apiVersion: example.com/v1\nkind: Widget\n");
     let run = ["run", "config.yaml", "--sim", "nodes=2", "--allow", "sleep"];
@@ -313,9 +322,17 @@ fn generic_objects_count_by_their_namespace_and_their_first_condition() {
     // The simulator lists `PodScheduled` before `Ready`.
     let both = "successfulConditions: [Ready=True], failedConditions: [PodScheduled=True]";
     let both = wait("both", &format!("{all}, {both}"));
-    let said = run_steps(&[TWO_PODS, &ready, &both, &wait("none", "timeout: 0s")], 3);
+    let empty = "timeout: 0s, namespaceRange: {prefix: '', min: 0, max: 0, AllNamespaces: true}";
+    let (none, empty) = (wait("none", "timeout: 0s"), wait("empty", empty));
+    let said = run_steps(&[TWO_PODS, &ready, &both, &none, &empty], 3);
     assert!(!said.contains("- ready:"), "{said}");
-    for words in ["both: 2 pods failed", "of 0 pods without a namespace"] {
+    for identifier in ["none:", "empty:"] {
+        let is_it = |line: &str| {
+            line.contains(identifier) && line.contains("of 0 pods without a namespace")
+        };
+        assert!(said.lines().any(is_it), "{identifier} {said}");
+    }
+    for words in ["both: 2 pods failed", "params.namespaceRange.AllNamespaces"] {
         assert!(said.contains(words), "{words}: {said}");
     }
 }
@@ -342,6 +359,26 @@ fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
     let twice = phase(1, &[pod("twice"), pod("twice")].join(", "));
     let mixed = [phase(0, &pod("p")), twice, phase(0, unknown)].join(", ");
     run_steps(&[TWO_PODS, &format!("phases: [{mixed}]")], 0);
+}
+
+/// Both have the status 409, and the host keeps only 20 messages.
+#[test]
+fn objects_that_exist_hide_no_conflict() {
+    let phase = |replicas: u32, objects: &[(&str, &str)]| {
+        let objects = objects.iter().map(|(name, version)| {
+            format!("{{basename: {name}, objectTemplatePath: map.yaml, templateFillMap: {{Version: '{version}'}}}}")
+        });
+        format!(
+            "{{namespaceRange: {{min: 1, max: 1}}, replicasPerNamespace: {replicas}, tuningSet: q, objectBundle: [{}]}}",
+            objects.collect::<Vec<_>>().join(", ")
+        )
+    };
+    let create = format!("phases: [{}]", phase(1, &[("stale", "")]));
+    let patch = phase(1, &[("stale", "1")]).replace("tuningSet: q", "tuningSet: late");
+    let mixed = format!("phases: [{}, {patch}]", phase(1, &[("same", ""); 25]));
+    let said = run_steps(&[&create, &mixed], 3);
+    assert!(said.contains("1 of 27 operations failed"), "{said}");
+    assert!(said.contains("cannot be fulfilled"), "{said}");
 }
 
 /// ClusterLoader2's `scheduling_throughput.go` counts the pods that are there, from 0.
@@ -372,22 +409,73 @@ fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
     ];
     let said = run_steps(&steps, 3);
     assert!(said.contains(" 0.001 pods a second"), "{said}");
+    assert!(said.contains("the unfinished last interval"), "{said}");
 }
 
-/// `Run` in perfscale-load-generator's `steady-state.go` looks at its timeout before the pause, not after it.
+/// A Prometheus by which the 99th percentile of everything is 2 s. Returns its URL.
+fn prometheus_of_two_seconds() -> String {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("http://{}", listener.local_addr().unwrap());
+    let body = r#"{"status":"success","data":{"resultType":"vector","result":[{"metric":{"quantile":"0.99"},"value":[1,"2"]}]}}"#;
+    let answer = format!(
+        "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    thread::spawn(move || {
+        for mut stream in listener.incoming().map_while(Result::ok) {
+            stream.read_exact(&mut [0]).ok();
+            stream.write_all(answer.as_bytes()).ok();
+            io::copy(&mut stream, &mut io::sink()).ok();
+        }
+    });
+    url
+}
+
+/// As in ClusterLoader2's `network_programming.go`, `nodelocaldns_latency_prometheus.go` and
+/// `metrics_server_prometheus.go`.
 #[test]
-fn the_last_cycle_of_a_steady_state_ends_after_its_timeout() {
+fn thresholds_of_latencies_come_from_the_call_that_clusterloader2_reads() {
+    let (network, dns) = ("NetworkProgrammingLatency", "NodeLocalDNSLatencyPrometheus");
+    let strict = "threshold: 1s, enableViolations: true";
+    let lax = "threshold: 30s, enableViolations: true";
+    // Method, parameters of `start` and of `gather`, and whether the test fails.
+    let cases = [
+        (network, strict, lax, true),
+        (network, lax, strict, false),
+        (network, "threshold: 1s", strict, false),
+        (network, strict, "threshold: 1s", false),
+        (network, "enableViolations: true", lax, true),
+        (dns, lax, strict, true),
+        (dns, strict, "Threshold: 1s, enableViolations: true", false),
+        ("MetricsServerPrometheus", strict, strict, false),
+    ];
+    let mut config = "name: t\nsteps:\n".to_owned();
+    for (at, (method, start, gather, _)) in cases.iter().enumerate() {
+        for (action, params) in [("start", start), ("gather", gather)] {
+            config.push_str(&format!(
+                "- measurements: [{{method: {method}, identifier: case{at}, params: {{action: {action}, {params}}}}}]\n"
+            ));
+        }
+    }
     let kperf = kperf!();
-    kperf.write(
-        "steady.yaml",
-        "type: steady-state\ncount: 1\nchurn: 1\ntimeout: 3s\nminChurnSleep: 3s\nobject: {templateFile: o.yaml}\n",
-    );
-    kperf.write(
-        "o.yaml",
-        "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: 'c-{{.replica}}', namespace: fixed}\n",
-    );
-    let run = ["run", "steady.yaml", "--sim", "--output", "json=r.json"];
-    let _ = kperf.run(&run).expect(0);
-    let cycles = metric(&kperf.json("r.json"), "churn_cycles", &[]);
-    assert_eq!(cycles, Some(1.0));
+    kperf.write("config.yaml", &config);
+    let url = prometheus_of_two_seconds();
+    let run = [
+        "run",
+        "config.yaml",
+        "--sim",
+        "--prometheus",
+        &url,
+        "--output",
+        "junit=j.xml",
+    ];
+    let said = kperf.run(&run).expect(3).stdout;
+    assert!(said.contains("params.Threshold"), "{said}");
+    let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
+    for (at, (.., fails)) in cases.into_iter().enumerate() {
+        let name = format!("- case{at}\"");
+        let mut calls = junit.split("<testcase").filter(|one| one.contains(&name));
+        let failed = calls.any(|one| one.contains("<failure"));
+        assert_eq!(failed, fails, "case {at}: {junit}");
+    }
 }

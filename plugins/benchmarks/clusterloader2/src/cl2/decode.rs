@@ -13,6 +13,10 @@ pub struct UnknownKeys(pub Vec<String>);
 pub struct Fields<'a> {
     path: String,
     entries: Vec<(&'a str, &'a Value)>,
+    /// Keys that were asked for, found or not.
+    asked: Vec<String>,
+    /// Keys of nested objects that were not read.
+    nested_unknown: UnknownKeys,
     is_params: bool,
 }
 
@@ -78,6 +82,8 @@ impl<'a> Fields<'a> {
                 .iter()
                 .map(|(key, value)| (key.as_str(), value))
                 .collect(),
+            asked: Vec::new(),
+            nested_unknown: UnknownKeys::default(),
             is_params: false,
         }
     }
@@ -91,8 +97,8 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// For parameters that ClusterLoader2 decodes like the rest of a test config.
-    pub fn ignore_case(&mut self) {
+    /// Ends the rules of [`Self::of_params`], for parameters that ClusterLoader2 decodes like the rest of a test config.
+    pub fn decode_as_config(&mut self) {
         self.is_params = false;
     }
 
@@ -121,6 +127,7 @@ impl<'a> Fields<'a> {
 
     /// Takes a field out by name; `null` counts as absent.
     pub fn take(&mut self, key: &str) -> Option<&'a Value> {
+        self.asked.push(key.to_owned());
         let at = self.position(key)?;
         let (_, value) = self.entries.swap_remove(at);
         (!value.is_null()).then_some(value)
@@ -230,9 +237,11 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// Marks the remaining fields as read, because they have no effect here.
+    /// Marks the remaining fields as read, because they have no effect here. A key that differs from a key that was asked
+    /// for only in case is a mistake, and stays unread.
     pub fn ignore_rest(&mut self) {
-        self.entries.clear();
+        self.entries
+            .retain(|(name, _)| self.asked.iter().any(|key| key.eq_ignore_ascii_case(name)));
     }
 
     pub fn boolean(&mut self, key: &str) -> Result<Option<bool>, Failure> {
@@ -248,7 +257,7 @@ impl<'a> Fields<'a> {
 
     /// A duration as Go writes it, in nanoseconds.
     pub fn duration_ns(&mut self, key: &str) -> Result<Option<u64>, Failure> {
-        // Not 0, which for some parameters means no limit.
+        // A negative duration among parameters is over at once. It becomes 1 ns, because a time limit of 0 can mean none.
         let if_negative = self.is_params.then_some(1);
         self.converted(
             key,
@@ -299,8 +308,14 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
+    /// Finishes the fields of a nested object: [`Self::finish`] will add those that were not read.
+    pub fn finish_nested(&mut self, nested: Fields<'_>) {
+        nested.finish(&mut self.nested_unknown);
+    }
+
     /// Adds the fields that were not read to `unknown`.
-    pub fn finish(self, unknown: &mut UnknownKeys) {
+    pub fn finish(mut self, unknown: &mut UnknownKeys) {
+        unknown.0.append(&mut self.nested_unknown.0);
         for (key, value) in &self.entries {
             if !value.is_null() {
                 unknown.0.push(self.path_of(key));

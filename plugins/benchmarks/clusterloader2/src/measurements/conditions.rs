@@ -38,19 +38,26 @@ enum Place {
 
 impl Place {
     fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        if !fields.has("namespaceRange") {
-            return Ok(Self::Cluster);
-        }
+        let is_given = fields.has("namespaceRange");
         let range = fields.object("namespaceRange")?;
         let mut range = Fields::of_params(&range, fields.path_of("namespaceRange"));
-        if range.boolean("allNamespaces")? == Some(true) {
-            return Ok(Self::Everywhere);
-        }
-        Ok(Self::Range {
-            prefix: range.string("prefix")?,
-            first: range.required("min", Fields::count)?,
-            last: range.required("max", Fields::count)?,
-        })
+        let place = if !is_given {
+            Self::Cluster
+        } else if range.boolean("allNamespaces")? == Some(true) {
+            Self::Everywhere
+        } else {
+            match range.string("prefix")? {
+                Some(prefix) if prefix.is_empty() => Self::Cluster,
+                prefix => Self::Range {
+                    prefix,
+                    first: range.required("min", Fields::count)?,
+                    last: range.required("max", Fields::count)?,
+                },
+            }
+        };
+        range.ignore_rest();
+        fields.finish_nested(range);
+        Ok(place)
     }
 }
 

@@ -19,7 +19,10 @@ pub(super) use latency::{by_rule, perf_data, report_quantiles};
 
 #[derive(Clone, Debug)]
 pub enum Task {
-    Start(Question),
+    Start {
+        question: Question,
+        is_enforced: bool,
+    },
     Gather {
         method: String,
         /// For methods that take their parameters at `gather`.
@@ -46,6 +49,7 @@ pub enum Question {
 
 pub(crate) struct Started {
     question: Question,
+    is_enforced: bool,
     start_ns: u64,
 }
 
@@ -113,10 +117,15 @@ impl Task {
         fields: &mut Fields<'_>,
     ) -> Result<Option<Self>, Failure> {
         let is_enforced = fields.boolean("enableViolations")?.unwrap_or(false)
-            && (method != "ContainerRestarts" || fields.boolean("failureEnabled")?.unwrap_or(true));
+            && (method != "ContainerRestarts" || fields.boolean("failureEnabled")?.unwrap_or(true))
+            // ClusterLoader2 has no threshold for this method, so a missed one only warns.
+            && method != "MetricsServerPrometheus";
         let question = Question::read(method, verb, fields)?;
         Ok(match verb {
-            "start" | "reset" => Some(Self::Start(question)),
+            "start" | "reset" => Some(Self::Start {
+                question,
+                is_enforced,
+            }),
             "gather" => Some(Self::Gather {
                 method: method.to_owned(),
                 question,
@@ -137,9 +146,16 @@ impl Task {
             return Ok(());
         }
         match self {
-            Self::Start(question) => {
+            Self::Start {
+                question,
+                is_enforced,
+            } => {
+                if matches!(question, Question::Latency(latency) if latency.lacks_threshold()) {
+                    return Err(Trouble::Step("`start` needs a threshold".to_owned()));
+                }
                 let started = Started {
                     question: question.clone(),
+                    is_enforced: *is_enforced,
                     start_ns: run::now_ns(),
                 };
                 execution.started.prometheus.keep(started);
@@ -151,18 +167,18 @@ impl Task {
                 is_enforced,
             } => {
                 let started = execution.started.prometheus.get()?;
-                let question = match question {
-                    Question::Queries(None)
-                    | Question::Latency(Latency {
-                        threshold_ns: None, ..
-                    }) => &started.question,
-                    question => question,
+                let (question, is_enforced) = match question {
+                    Question::Queries(None) => (&started.question, *is_enforced),
+                    Question::Latency(latency) if latency.is_set_by_start() => {
+                        (&started.question, *is_enforced && started.is_enforced)
+                    }
+                    question => (question, *is_enforced),
                 };
                 let window = window_since(started.start_ns);
                 let violations = question.ask(method, identifier, &window, execution)?;
                 execution.is_left_out = violations.is_none();
                 for violation in violations.into_iter().flatten() {
-                    execution.judged("threshold-exceeded", violation, *is_enforced);
+                    execution.judged("threshold-exceeded", violation, is_enforced);
                 }
                 Ok(())
             }

@@ -106,6 +106,13 @@ fn gather(
         changes.extend(ended_ns.map(|ns| (since_start(ns.max(scheduled_ns)), -1)));
     });
     let rates = rates(&changes, length_ns, waited_ns, followed.interval_ns);
+    if rates.len() as u64 > length_ns / followed.interval_ns {
+        let message = format!(
+            "{identifier}: the unfinished last interval counts as a whole one, because a wait ended in it; \
+             ClusterLoader2's longer wait would have finished it"
+        );
+        run::report_finding("info", "unfinished-interval", &message);
+    }
     let summary = SchedulingThroughput {
         perc50: nearest_rank(&rates, 50),
         perc90: nearest_rank(&rates, 90),

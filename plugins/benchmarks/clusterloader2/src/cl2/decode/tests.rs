@@ -43,14 +43,14 @@ fn numbers_come_as_templates_write_them() {
 
 #[test]
 fn parameters_are_read_as_clusterloader2_looks_them_up() {
-    let value =
-        json!({"Threshold": "1s", "n": 2.7, "b": "True", "d": "-10s", "command": ["sleep", 1]});
+    let value = json!({"Threshold": "1s", "n": 2.7, "b": "True", "d": "-10s", "command": ["sleep", 1], "other": 1});
     let mut fields = Fields::of_params(value.as_object().unwrap(), "params");
     assert_eq!(fields.duration_ns("threshold").unwrap(), None);
     assert_eq!(fields.count("n").unwrap(), Some(2));
     assert_eq!(fields.boolean("b").unwrap(), Some(true));
     assert_eq!(fields.duration_ns("d").unwrap(), Some(1));
     assert_eq!(fields.strings("command").unwrap(), ["sleep", "1"]);
+    fields.ignore_rest();
     let mut unknown = UnknownKeys::default();
     fields.finish(&mut unknown);
     assert_eq!(unknown.0, ["params.Threshold"]);

@@ -24,7 +24,7 @@ enum Component {
 pub struct Latency {
     component: Component,
     /// Limit of all percentiles.
-    pub(super) threshold_ns: Option<u64>,
+    threshold_ns: Option<u64>,
 }
 
 impl Latency {
@@ -39,6 +39,15 @@ impl Latency {
             component,
             threshold_ns: fields.duration_ns("threshold")?.or(default_ns),
         })
+    }
+
+    /// True if the threshold is that of `start`, and both `start` and `gather` must enable violations.
+    pub(super) fn is_set_by_start(&self) -> bool {
+        matches!(self.component, Component::KubeProxy)
+    }
+
+    pub(super) fn lacks_threshold(&self) -> bool {
+        self.is_set_by_start() && self.threshold_ns.is_none()
     }
 
     pub(super) fn ask(

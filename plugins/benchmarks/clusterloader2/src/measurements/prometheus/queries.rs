@@ -35,7 +35,7 @@ struct Query {
 
 impl Queries {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        fields.ignore_case();
+        fields.decode_as_config();
         let path = fields.path_of("queries");
         let mut queries = Vec::new();
         for (at, query) in fields.list("queries")?.iter().enumerate() {
