@@ -5,7 +5,7 @@ use std::{io::BufRead as _, vec::IntoIter};
 use kperf_sdk::{Failure, data::File};
 use memchr::{memchr2, memmem};
 
-use crate::wrapped::Events;
+use crate::wrapped::{BodyLines, Events, is_object};
 
 /// Maximum number of bytes that are kept of a line: more than an API server takes for an object, and little for a
 /// plugin's memory.
@@ -20,6 +20,7 @@ pub(crate) struct Lines {
     before: Vec<u8>,
     /// Remaining events of the record that was read last.
     events: IntoIter<String>,
+    body_lines: BodyLines,
     /// Bytes read so far.
     pub(crate) bytes: u64,
     /// Zero bytes read so far. `copytruncate` of logrotate leaves them in place of the earlier log.
@@ -38,6 +39,7 @@ impl Lines {
             line: Vec::new(),
             before: Vec::new(),
             events: Vec::new().into_iter(),
+            body_lines: BodyLines::default(),
             bytes: 0,
             zero_bytes: 0,
             excess_bytes: 0,
@@ -53,6 +55,9 @@ impl Lines {
             if !self.read()? {
                 std::mem::swap(&mut self.line, &mut self.before);
                 return Ok(None);
+            }
+            if self.body_lines.include(&self.line) {
+                return Ok(Some(&self.line));
             }
             let events = Events::of(&self.line);
             if !events.whole.is_empty() {
@@ -83,8 +88,11 @@ impl Lines {
             }
             let mut end = memchr2(b'\n', 0, page);
             if self.line.len() >= LONG_LINE_BYTES {
-                let next_record = memmem::find(page, b"}{\"").map(|at| at + 1);
-                end = end.into_iter().chain(next_record).min();
+                let part = page.get(..end.unwrap_or(page.len())).unwrap_or(page);
+                let mut joints = memmem::find_iter(part, b"}{").map(|at| at + 1);
+                end = joints
+                    .find(|at| part.get(*at..).is_some_and(is_object))
+                    .or(end);
             }
             let part = page.get(..end.unwrap_or(page.len())).unwrap_or(page);
             let kept = part.len().min(MAX_LINE_BYTES - self.line.len());

@@ -140,7 +140,7 @@ impl Found {
 
     /// A warning if some requests cannot be sent at their times.
     fn disorder(&self) -> Option<String> {
-        // A log that is newest first is refused unless all of it can be sorted.
+        // No warning for a log that is newest first: it is either sorted whole, so that no request is late, or refused.
         (self.disorder > FAR && !self.is_newest_first()).then(|| {
             format!(
                 "lines are up to {} s out of order: put the logs of several servers together by time",
@@ -245,10 +245,14 @@ impl Log {
         log.watches.read(&log.rules, end, u64::MAX)?;
         let other = log.waiting.peek().map(|Reverse(first)| first.place.0);
         let since_ns = other.map_or(0, |other| other.saturating_sub(OLDER_NS));
-        let firsts = other.into_iter().chain(log.watches.first_since(since_ns));
-        let first_ns = firsts.min().unwrap_or(log.found.last_ns);
-        // Cloud Logging has no start for watches that are older than the log.
-        log.first_ns = first_ns.max(log.found.gke_since_ns.unwrap_or_default());
+        // Cloud Logging has 0 as start for watches that are older than the log. They begin with its earliest entry.
+        let is_unknown = log.watches.first_since(since_ns) == Some(0);
+        let unknown = log.found.gke_since_ns.filter(|_| is_unknown);
+        let known = log
+            .watches
+            .first_since(since_ns + u64::from(unknown.is_some()));
+        let firsts = [other, known, unknown].into_iter().flatten();
+        log.first_ns = firsts.min().unwrap_or(log.found.last_ns);
         log.now_ns = log.first_ns;
         Ok(log)
     }

@@ -1,19 +1,29 @@
 //! Finds events inside other texts: after a node's name or a time, or in the records of a cloud provider's log, as objects
-//! or as texts.
+//! or as texts. The body of a request may quote an event, which must never be sent: in doubt, events are left out.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::LazyLock,
 };
 
-use memchr::memmem::Finder;
+use memchr::memmem::{self, Finder};
 use serde_json::{Deserializer, value::RawValue};
+
+use crate::record::Record;
 
 /// The beginning of each event as kube-apiserver writes it.
 const EVENT: &[u8] = br#"{"kind":"Event","#;
 static NEXT_EVENT: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(EVENT));
 /// Each event has one of these keys: from kube-apiserver itself, from a row of Log Analytics, or from GKE.
 const KEYS: [&str; 3] = ["requestURI", "RequestUri", "protoPayload"];
+/// The keys under which an event has the bodies of its request and its answer.
+const BODIES: [&str; 5] = [
+    "requestObject",
+    "responseObject",
+    "RequestObject",
+    "ResponseObject",
+    "protoPayload",
+];
 /// Shows an event that was cut before its key.
 const API_GROUP: &str = "audit.k8s.io/";
 /// Levels of a record to look into. No known export has its events deeper.
@@ -24,20 +34,36 @@ const MAX_PASSES: usize = 16;
 /// The events in a line.
 #[derive(Default)]
 pub(crate) struct Events {
-    /// Empty if the line itself is an event, or a request of a trace.
+    /// May be empty for a line that is readable as it stands.
     pub(crate) whole: Vec<String>,
-    /// Number of events of which the line has only a part.
+    /// Number of events of which the line has only a part, or which may belong to the body of such an event.
     pub(crate) cut: usize,
-    /// Id and stage of the whole events. Log shippers keep an event twice: as text, and parsed.
-    seen: BTreeSet<(String, Option<String>)>,
 }
 
 impl Events {
     pub(crate) fn of(line: &[u8]) -> Self {
         let mut events = Self::default();
-        let rest = line.strip_prefix(EVENT);
-        if line.contains(&b'{') && rest.is_none_or(|rest| NEXT_EVENT.find(rest).is_some()) {
+        let may_wrap = match line.strip_prefix(EVENT) {
+            Some(rest) => NEXT_EVENT.find(rest).is_some(),
+            // The JSON in a line of a trace is a body.
+            None => {
+                line.trim_ascii_start().starts_with(b"{")
+                    || line.contains(&b'{') && Record::read(line).is_err()
+            }
+        };
+        if may_wrap {
             events.add_of_text(&String::from_utf8_lossy(line), MAX_DEPTH);
+        }
+        if events.whole.len() > 1 {
+            // Log shippers keep an event twice: as text, and parsed. Clients can choose ids, so an id alone is no proof.
+            let mut seen = BTreeSet::new();
+            events.whole.retain(|event| {
+                let Ok(Some(one)) = Record::read(event.as_bytes()) else {
+                    return true;
+                };
+                let words = [one.id, one.verb, one.uri].map(String::from);
+                seen.insert((one.start_ns, one.end_ns, one.is_open, words))
+            });
         }
         events
     }
@@ -49,36 +75,54 @@ impl Events {
         // The text outside of whole values.
         let mut skipped = String::new();
         let mut budget = MAX_PASSES.saturating_mul(text.len());
+        let mut is_in_cut_record = false;
+        let mut certain = self.whole.len();
         let mut rest = text;
-        while budget > 0
-            && let Some((before, after)) = rest.split_once('{')
-        {
+        while budget > 0 && !rest.is_empty() {
+            let (mut before, value) = rest.split_at(next_value(rest));
             skipped.push_str(before);
-            if before.ends_with('"') && after.starts_with("\"\"") {
+            rest = value;
+            if !is_in_cut_record && has_compact_key(before) {
+                // The text begins in the middle of a record, so the values so far may belong to a body.
+                self.cut += self.whole.drain(certain..).count();
+            } else if names_body(before) {
+                // A body begins, and its end is unknown.
+            } else if let Some(field) = value
+                .strip_prefix('"')
+                .filter(|field| field.starts_with("{\"\""))
+            {
                 // CSV doubles quotation marks.
-                let field = format!("{{{}", after.replace("\"\"", "\""));
-                self.add_of_text(&field, depth - 1);
+                self.add_of_text(&field.replace("\"\"", "\""), depth - 1);
                 rest = "";
-                break;
-            }
-            let is_quoted = before.ends_with('"') && !after.starts_with('"');
-            let value = rest.get(before.len() - usize::from(is_quoted)..);
-            let value = value.unwrap_or_default();
-            let mut values = Deserializer::from_str(value).into_iter::<&RawValue>();
-            match values.next() {
-                Some(Ok(found)) => {
-                    self.add_of_value(found.get(), depth);
-                    rest = value.get(values.byte_offset()..).unwrap_or_default();
+            } else {
+                let mut values = Deserializer::from_str(value).into_iter::<&RawValue>();
+                match values.next() {
+                    Some(Ok(found)) => {
+                        self.add_of_value(found.get(), depth);
+                        rest = value.get(values.byte_offset()..).unwrap_or_default();
+                        continue;
+                    }
+                    // A cut record may have whole events. After other text, it may be a piece of a body instead.
+                    Some(Err(error))
+                        if is_in_cut_record || depth == MAX_DEPTH && matches!(before, "" | "[") =>
+                    {
+                        let read = if error.line() == 1 {
+                            error.column()
+                        } else {
+                            value.len()
+                        };
+                        budget = budget.saturating_sub(read);
+                        is_in_cut_record = true;
+                        rest = value.split_once('{').unwrap_or_default().1;
+                        continue;
+                    }
+                    // The damaged value itself must not be taken for the next record.
+                    _ => before = "",
                 }
-                failed => {
-                    // A whole event may stand within the damaged value, so go on at the very next brace.
-                    let error = failed.and_then(Result::err);
-                    let error = error.filter(|error| error.line() == 1);
-                    let read = error.map_or(value.len(), |error| error.column());
-                    budget = budget.saturating_sub(read);
-                    rest = after;
-                }
             }
+            let (doubtful, next) = rest.split_at(next_record(rest, before));
+            skipped.push_str(doubtful);
+            (rest, is_in_cut_record, certain) = (next, false, self.whole.len());
         }
         skipped.push_str(rest);
         let counts = words().map(|word| skipped.matches(word).count());
@@ -91,22 +135,20 @@ impl Events {
         }
         let inner: Vec<&RawValue> = match value.as_bytes().first() {
             Some(b'{') => {
-                let members: BTreeMap<String, &RawValue> =
+                let mut members: BTreeMap<String, &RawValue> =
                     serde_json::from_str(value).unwrap_or_default();
-                // Splunk copies some fields of the event beside its text in `_raw`.
-                if KEYS.iter().any(|key| members.contains_key(*key))
-                    && !members.contains_key("_raw")
-                {
-                    let member = |keys: [&str; 2]| {
-                        let found = keys.iter().find_map(|key| members.get(*key));
-                        found.map(|value| value.get().to_owned())
-                    };
-                    let (id, stage) = (member(["auditID", "AuditId"]), member(["stage", "Stage"]));
-                    if id.is_none_or(|id| self.seen.insert((id, stage))) {
+                if KEYS.iter().any(|key| members.contains_key(*key)) {
+                    // Splunk has the event's text in `_raw`, which may be cut, and some or all of its fields beside it.
+                    let mut raw = Self::default();
+                    if let Some(text) = members.get("_raw") {
+                        raw.add_of_value(text.get(), depth - 1);
+                    }
+                    if raw.whole.is_empty() {
                         self.whole.push(value.to_owned());
                     }
-                    return;
+                    return self.whole.append(&mut raw.whole);
                 }
+                members.retain(|key, _| !names_body(key));
                 members.into_values().collect()
             }
             Some(b'[') => serde_json::from_str(value).unwrap_or_default(),
@@ -119,6 +161,76 @@ impl Events {
             self.add_of_value(value.get(), depth - 1);
         }
     }
+}
+
+/// Finds the lines whose JSON belongs to a body although only an earlier line says so.
+#[derive(Default)]
+pub(crate) struct BodyLines {
+    least_indent: Option<usize>,
+    has_begun: bool,
+}
+
+impl BodyLines {
+    /// Must be called with each line, in order.
+    pub(crate) fn include(&mut self, line: &[u8]) -> bool {
+        let indent = line.len() - line.trim_ascii_start().len();
+        if self.least_indent.is_some_and(|least| indent >= least) {
+            return true;
+        }
+        let names_body = || names_body(&String::from_utf8_lossy(line));
+        let is_first = !std::mem::replace(&mut self.has_begun, true);
+        self.least_indent = match line.trim_ascii() {
+            // Indented JSON.
+            [b'"', .., b'{' | b'['] if names_body() => Some(indent + 1),
+            // The header of a table with a column for bodies.
+            _ if is_first && !line.contains(&b':') && names_body() => Some(0),
+            _ => None,
+        };
+        false
+    }
+}
+
+/// Place of the next object, or of the next string that begins with a brace; the text's length if there is none.
+fn next_value(text: &str) -> usize {
+    let start = text
+        .as_bytes()
+        .windows(2)
+        .position(|pair| matches!(pair, b"\"{" | b"{\"" | b"{ " | b"{\n" | b"{\r" | b"{\t"));
+    let start = start.unwrap_or(text.len());
+    // A quotation mark before an object's first key opens no string.
+    let rest = text.get(start..).unwrap_or_default();
+    start + usize::from(rest.starts_with("\"{\"") && !rest.starts_with("\"{\"\""))
+}
+
+/// Place of the next object that cannot be part of other JSON; the text's length if there is none. `before` precedes `text`.
+fn next_record(text: &str, before: &str) -> usize {
+    let found = memmem::find_iter(text.as_bytes(), b"{\"").find(|at| {
+        let (passed, object) = text.split_at(*at);
+        let passed = if passed.is_empty() { before } else { passed };
+        !passed.is_empty()
+            && !passed.trim_end().ends_with([':', '=', ',', '['])
+            && is_object(object.as_bytes())
+    });
+    found.unwrap_or(text.len())
+}
+
+/// True if the text begins with a brace and a key, and not with the end of a string like `"a{"`.
+pub(crate) fn is_object(text: &[u8]) -> bool {
+    matches!(
+        text,
+        [b'{', b'"', b'a'..=b'z' | b'A'..=b'Z' | b'@' | b'_', ..]
+    )
+}
+
+/// True if the text has a key of JSON on one line. In indented JSON, a space follows each key.
+fn has_compact_key(text: &str) -> bool {
+    text.split("\":")
+        .skip(1)
+        .any(|value| !value.starts_with(' '))
+}
+
+fn names_body(text: &str) -> bool {
+    BODIES.iter().any(|key| text.contains(key))
 }
 
 fn words() -> impl Iterator<Item = &'static str> {

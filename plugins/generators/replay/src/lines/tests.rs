@@ -30,3 +30,21 @@ fn records_without_line_breaks_are_read_however_many_they_are() {
     let count = MAX_LINE_BYTES / 9_000;
     assert_eq!(lines(record.repeat(count)), (vec![record.len(); count], 0));
 }
+
+#[test]
+fn braces_at_the_end_of_a_string_do_not_end_a_long_line() {
+    let text = "a".repeat(8 * LONG_LINE_BYTES);
+    let record = format!(r#"{{"requestURI":"/","a":["{text}}}{{","}}{{"],"b":"}}{{"}}"#);
+    assert_eq!(lines(&*record), (vec![record.len()], 0));
+}
+
+#[test]
+fn a_body_that_an_earlier_line_names_is_not_looked_into() {
+    let event = r#"{"requestURI":"/"}"#;
+    let member = format!("\"message\": {event:?}");
+    let indented = format!("  \"requestObject\": {{\n    {member}\n  }},\n    {member}\n");
+    assert_eq!(lines(indented).0, [20, 4 + member.len(), 4, event.len()]);
+    let row = format!("1,\"{}\"", event.replace('"', "\"\""));
+    assert_eq!(lines(format!("Id,RequestObject\n{row}")).0, [16, row.len()]);
+    assert_eq!(lines(format!("Id,Message\n{row}")).0, [10, event.len()]);
+}

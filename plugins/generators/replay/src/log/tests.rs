@@ -41,3 +41,14 @@ fn a_log_that_is_longer_than_what_is_read_ahead_is_sent_to_its_end() {
     assert!(summary.contains("1000 requests in 9999.0 s"), "{summary}");
     assert!(summary.contains("9000 writes"), "{summary}");
 }
+
+#[test]
+fn an_entry_of_gke_does_not_move_the_beginning_of_other_requests() {
+    let entry = r#"{"protoPayload":{"methodName":"io.k8s.get","resourceName":"readyz"},"timestamp":"2026-01-02T03:04:05Z"}"#;
+    kperf_sdk::testing::file(
+        "log",
+        format!("2026-01-02T03:04:00Z GET /readyz\n{entry}\n"),
+    );
+    let summary = Log::open(rules("log")).unwrap().summary();
+    assert!(summary.contains("2 requests in 5.0 s"), "{summary}");
+}

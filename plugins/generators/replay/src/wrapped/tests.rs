@@ -2,13 +2,15 @@ use serde_json::json;
 
 use super::*;
 
+const TIME: &str = "2026-01-02T03:04:05Z";
+
 fn events(line: &[u8]) -> Vec<String> {
     Events::of(line).whole
 }
 
 fn event(id: u32, stage: &str) -> String {
     format!(
-        r#"{{"kind":"Event","apiVersion":"audit.k8s.io/v1","auditID":"{id}","stage":"{stage}","requestURI":"/a","user":{{"username":"é"}},"verb":"get"}}"#
+        r#"{{"kind":"Event","apiVersion":"audit.k8s.io/v1","auditID":"{id}","stage":"{stage}","requestURI":"/a","user":{{"username":"é"}},"verb":"get","requestReceivedTimestamp":"{TIME}","stageTimestamp":"{TIME}"}}"#
     )
 }
 
@@ -70,6 +72,79 @@ fn an_event_that_a_record_has_twice_is_one() {
     let (begun, ended) = (event(1, "ResponseStarted"), event(1, "ResponseComplete"));
     let line = format!(r#"{{"log":{},"parsed":[{begun},{ended}]}}"#, json!(begun));
     assert_eq!(events(line.as_bytes()), [begun, ended]);
+    let entry = json!({"protoPayload": {"methodName": "io.k8s.get", "resourceName": "readyz"}, "timestamp": TIME});
+    let line = json!({"json": entry, "message": entry.to_string()}).to_string();
+    assert_eq!(events(line.as_bytes()), [entry.to_string()]);
+}
+
+#[test]
+fn requests_may_share_an_id() {
+    let first = event(1, "Panic");
+    let all = [
+        first.replace("/a", "/b"),
+        first.replace("05Z", "06Z"),
+        first,
+    ];
+    assert_eq!(
+        events(json!({"logEvents": all}).to_string().as_bytes()),
+        all
+    );
+}
+
+#[test]
+fn the_fields_of_splunk_stand_in_for_a_cut_text() {
+    let row = event(1, "Panic").replacen('{', r#"{"_raw":"{\"requestURI\":\"/","#, 1);
+    let found = Events::of(format!(r#"{{"result":{row}}}"#).as_bytes());
+    assert_eq!((found.whole, found.cut), (vec![row], 0));
+}
+
+#[test]
+fn an_event_in_a_body_is_never_found() {
+    let [first, outer, last] = [1, 2, 3].map(|id| event(id, "Panic"));
+    let quoted = event(4, "Panic").replace("get", "delete");
+    let text = json!(quoted);
+    let body = format!(r#"{{"a":{text},"b":{quoted},"c":[{quoted},{text}],"d":"e"}}"#);
+    let check = |line: String| {
+        let found = events(line.as_bytes());
+        assert!(
+            found.iter().all(|one| one.contains(r#""verb":"get""#)),
+            "{line}"
+        );
+        found
+    };
+    for key in ["requestObject", "responseObject"] {
+        let outer = outer.replace(r#""verb""#, &format!(r#""{key}":{body},"verb""#));
+        let start = outer.find(key).unwrap();
+        for at in start..outer.len() {
+            let Some((head, tail)) = outer.split_at_checked(at) else {
+                continue;
+            };
+            for piece in [head, tail] {
+                check(piece.to_owned());
+                check(format!("master-0 {piece}"));
+                let record = json!({"logEvents": [first, piece, last]});
+                assert_eq!(check(record.to_string()), [&*first, &*last], "{piece}");
+            }
+            let glued = check(format!("{first}{head}{last}"));
+            assert_eq!(
+                glued.contains(&last),
+                !head.ends_with([':', ',', '[']),
+                "{head}"
+            );
+        }
+        let row = json!({"_raw": outer, format!("{key}.a"): quoted});
+        assert_eq!(check(row.to_string()), [outer]);
+    }
+    check(format!("stdout P {}", body.trim_end_matches('}')));
+    check(format!("verb=create requestObject={body}"));
+    check(format!("0.1 POST /api/v1/configmaps 0 {body}"));
+}
+
+#[test]
+fn a_cut_record_keeps_its_whole_events() {
+    let whole = event(1, "Panic").replace(r#""verb""#, r#""requestObject":{},"verb""#);
+    let found = Events::of(format!(r#"{{"items":[{whole},{{"requestURI":"/"#).as_bytes());
+    assert_eq!((found.whole, found.cut), (vec![whole], 1));
 }
 
 #[test]
