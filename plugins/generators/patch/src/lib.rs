@@ -124,15 +124,31 @@ impl Writes {
             always_changes,
         }
     }
+}
 
-    fn is_undone_by(&self, other: &Self) -> bool {
-        self.fields.iter().any(|own| {
-            other.fields.iter().any(|theirs| {
-                let overlaps = own.0.starts_with(&theirs.0) || theirs.0.starts_with(&own.0);
-                overlaps && (own != theirs || other.always_changes)
-            })
-        })
+/// True if a body always sets the same values, and no body changes one of them.
+fn has_fixed_body(bodies: &[Writes]) -> bool {
+    // The value of each field; `None` if it varies.
+    let mut values = BTreeMap::new();
+    for body in bodies {
+        for (path, value) in &body.fields {
+            let known = values.entry(path.as_str()).or_insert(Some(value));
+            *known = known.filter(|known| *known == value && !body.always_changes);
+        }
     }
+    let is_undone = |path: &str| {
+        let mut ancestors = path
+            .rmatch_indices('/')
+            .skip(1)
+            .filter_map(|(at, _)| path.get(..=at));
+        let next = values.range(path..).nth(1);
+        values.get(path) == Some(&None)
+            || next.is_some_and(|(next, _)| next.starts_with(path))
+            || ancestors.any(|ancestor| values.contains_key(ancestor))
+    };
+    bodies
+        .iter()
+        .any(|body| !body.always_changes && !body.fields.iter().any(|(path, _)| is_undone(path)))
 }
 
 thread_local! {
@@ -222,9 +238,7 @@ impl Generator for Patch {
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
         if let Some(objects) = self.unchecked.take()
             && let Some(bodies) = BODIES.with_borrow_mut(|bodies| bodies.remove(&objects))
-            && bodies.iter().any(|one| {
-                !one.always_changes && !bodies.iter().any(|other| one.is_undone_by(other))
-            })
+            && has_fixed_body(&bodies)
         {
             kperf_sdk::warn!(
                 "{}: a patch always sets the same values and no other changes them, so that it writes each object once and \

@@ -102,6 +102,12 @@ fn patches_that_change_nothing_are_warned_about() {
 }
 
 #[test]
+fn a_body_with_many_fields_is_checked_quickly() {
+    let fields = (0..100_000).map(|key| (key.to_string(), json!("v")));
+    assert!(has_fixed_body(&[Writes::of(fields.collect(), false)]));
+}
+
+#[test]
 fn the_body_is_trimmed() {
     let opened = testing::open::<Patch>(with("body", json!("  {\"a\": 1}\n"))).unwrap();
     assert_eq!(opened.templates[0].body, b"{\"a\": 1}");
