@@ -1,10 +1,15 @@
 //! Reads the text for people, which goes to standard error: a sentence for each step, a histogram, and how calls ended.
 
 use net_tool::number::{decimal, go_duration_seconds};
-use net_tool::{Output, ToolError};
+use net_tool::{ErrorClass, Output, ToolError};
 
 use crate::Kind;
 use crate::run::{Asked, Run, number};
+
+/// The last line has the rate with one decimal.
+const RATE_ROUNDING: f64 = 0.05;
+/// Below this rate, the rounding changes a calculated duration by more than 5 %.
+const LEAST_QUIET_RATE: f64 = 1.0;
 
 #[derive(Default)]
 struct Found<'a> {
@@ -82,9 +87,12 @@ impl Found<'_> {
         let all_done = self
             .all_done
             .ok_or_else(|| ToolError::truncated("the text ends before its last line"))?;
-        let quiet = ended_quietly(all_done).filter(|_| !self.has_start);
+        let ended = match self.ended {
+            None if !self.has_start => ended_quietly(all_done, self.asked_seconds)?,
+            ended => ended,
+        };
         let (Some((duration_seconds, calls, calls_per_second)), Some((timed, times)), Some(kind)) =
-            (self.ended.or(quiet), self.times, self.kind)
+            (ended, self.times, self.kind)
         else {
             return Err(ToolError::malformed("part of the text is missing"));
         };
@@ -137,12 +145,29 @@ fn ended(text: &str) -> Option<(f64, u64, f64)> {
     ))
 }
 
-/// The same from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`, less exactly.
-fn ended_quietly(text: &str) -> Option<(f64, u64, f64)> {
-    let calls = first_count(text)?;
-    let (_, rate) = text.strip_suffix(" qps")?.rsplit_once(' ')?;
-    let rate = decimal(rate)?;
-    Some((number(calls) / rate, calls, rate))
+/// Seconds, calls and calls a second from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`: `-quiet` prints no duration.
+fn ended_quietly(
+    text: &str,
+    asked_seconds: Option<f64>,
+) -> Result<Option<(f64, u64, f64)>, ToolError> {
+    let rate = text
+        .strip_suffix(" qps")
+        .and_then(|text| decimal(text.rsplit_once(' ')?.1));
+    let (Some(calls), Some(rate)) = (first_count(text), rate) else {
+        return Ok(None);
+    };
+    if rate < LEAST_QUIET_RATE {
+        let message = format!(
+            "with -quiet the text has no duration, and {rate:.1} qps is too coarse to calculate it: leave out -quiet, or add `-json -`"
+        );
+        return Err(ToolError::new(ErrorClass::Usage, message));
+    }
+    let fitting =
+        asked_seconds.filter(|asked| (number(calls) / asked - rate).abs() <= RATE_ROUNDING);
+    Ok(Some(match fitting {
+        Some(seconds) => (seconds, calls, number(calls) / seconds),
+        None => (number(calls) / rate, calls, rate),
+    }))
 }
 
 /// `100 avg 0.00029977295 +/- 0.000273 min 8.9122e-05 max 0.002785604 sum 0.029977295`

@@ -168,6 +168,23 @@ fn a_quiet_text_has_its_rate_in_the_last_line() {
         let metric = found.iter().find(|metric| metric.name == name);
         assert_eq!(metric.map(|metric| metric.value), Some(value));
     }
+    // 10 calls in 7 s are 1.43 a second.
+    let rounded =
+        |seconds: &str, rate: &str| http(text.replace("2s:", seconds).replace("5.0 qps", rate));
+    let found = rounded("7s:", "1.4 qps").unwrap();
+    let duration = found
+        .iter()
+        .find(|metric| metric.name == "duration_seconds");
+    assert_eq!(duration.map(|metric| metric.value), Some(7.0));
+    assert_eq!(
+        rounded("7s:", "5.0 qps").unwrap_err().class,
+        ErrorClass::Interrupted
+    );
+    for (seconds, rate) in [("66s:", "0.2 qps"), ("300s:", "0.0 qps")] {
+        let error = rounded(seconds, rate).unwrap_err();
+        assert_eq!(error.class, ErrorClass::Usage);
+        assert!(error.message.contains("-quiet"), "{error:?}");
+    }
     // A text that is not quiet has lost a line.
     assert!(http(format!("Starting at 5 qps\n{text}")).is_err());
 }
