@@ -128,7 +128,8 @@ pub mod kperf {
         pub succeeded: u64,
         /// Operations that failed for good, after any retries.
         pub failed: u64,
-        /// Failures by class: the key `http/409` with the value `3`.
+        /// Failures by class: the key `http/409` with the value `3`. `already-exists` is no class of its own: it counts those
+        /// of `http/409` whose object exists.
         pub errors: _rt::Vec::<Label>,
         /// Messages of the first failures.
         pub messages: _rt::Vec::<_rt::String>,

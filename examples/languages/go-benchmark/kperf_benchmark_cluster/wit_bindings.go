@@ -92,7 +92,8 @@ type BulkOutcome struct {
 	Succeeded uint64
 	// Operations that failed for good, after any retries.
 	Failed uint64
-	// Failures by class: the key `http/409` with the value `3`.
+	// Failures by class: the key `http/409` with the value `3`. `already-exists` is no class of its own: it counts those
+	// of `http/409` whose object exists.
 	Errors []kperf_core_vocabulary.Label
 	// Messages of the first failures.
 	Messages []string

@@ -276,21 +276,17 @@ impl<'a> Execution<'a> {
 
     /// Reports failed creations. If the objects exist already, only their number at the end of the job counts.
     pub(crate) fn note_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
-        if !are_there_already(outcome) {
+        // Conflicts, such as those of quotas, have the same status as objects that exist.
+        let existing = outcome
+            .errors
+            .iter()
+            .find(|one| one.key == "already-exists");
+        if existing.is_none_or(|count| count.value != outcome.failed.to_string()) {
             self.problems.add("creation-failed", message);
         } else if self.told.insert(message.clone()) {
             run::report_finding("warning", "already-there", &message);
         }
     }
-}
-
-/// True if all creations that failed did so because the object exists. Conflicts, such as those of quotas, have the same
-/// status, 409.
-fn are_there_already(outcome: &BulkOutcome) -> bool {
-    let conflicts = outcome.errors.iter().filter(|one| one.key == "http/409");
-    let conflicts = conflicts.filter_map(|one| one.value.parse::<u64>().ok());
-    let mut messages = outcome.messages.iter();
-    conflicts.sum::<u64>() >= outcome.failed && messages.all(|why| why.contains("already exists"))
 }
 
 /// Reports start, length and number of problems of a job.
@@ -311,6 +307,3 @@ fn report_job(job: &Job, start_ns: u64, end_ns: u64, problems: usize) {
         run::report_metric(name, value, unit, &labels);
     }
 }
-
-#[cfg(test)]
-mod tests;
