@@ -218,6 +218,20 @@ fn a_job_waits_for_what_kube_burner_waits_for() {
 }
 
 #[test]
+fn an_iteration_waits_only_in_its_own_namespace() {
+    let stuck = "apiVersion: v1\nkind: Pod\nmetadata: {name: stuck, labels: {stuck: '{{.Iteration}}'}}\n\
+        spec: {nodeSelector: {no: node}, containers: [{name: c, image: i}]}\n";
+    let case = Case::new(&[("stuck.yml", stuck)]);
+    let first = json!({"name": "stuck", "namespace": "n", "jobIterations": 2, "waitWhenFinished": false,
+        "objects": [{"objectTemplate": "stuck.yml"}]});
+    let each = json!({"name": "each", "namespace": "n", "jobIterations": 2, "waitWhenFinished": false, "podWait": true,
+        "maxWaitTimeout": "1s", "objects": [{"objectTemplate": "pod.yml", "waitOptions": {"labelSelector": {"stuck": "1"}}}]});
+    case.run(json!({"jobs": [first, each]}), &[]).expect(3);
+    let problems = metric(&case.report(), "job_problems", &[("job", "each")]);
+    assert_eq!(problems, Some(1.0));
+}
+
+#[test]
 fn measurements_of_a_job_are_added_and_count_no_pods_of_jobs() {
     let job = "apiVersion: batch/v1\nkind: Job\nmetadata: {name: job}\n\
         spec: {template: {spec: {restartPolicy: Never, containers: [{name: c, image: i}]}}}\n";

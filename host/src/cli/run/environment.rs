@@ -50,13 +50,13 @@ fn variables(text: &str) -> impl Iterator<Item = &str> {
 /// Files whose names stand in a text, as kube-burner finds them.
 fn files(text: &str, folder: &Path) -> impl Iterator<Item = PathBuf> {
     let is_end = |letter: char| letter.is_whitespace() || "\"'`,[]{}()|".contains(letter);
+    let own = folder.join(".").canonicalize().unwrap_or_default();
+    let own = format!("/{}/", own.file_name().unwrap_or_default().display());
     let words = text.split(is_end).filter(|word| word.contains('.'));
     words.flat_map(move |word| {
-        let paths = [
-            folder.join(word),
-            folder.join("templates").join(word),
-            word.into(),
-        ];
+        let rooted = format!("/{word}");
+        let from_above = rooted.rsplit_once(&own).map_or(word, |(_, rest)| rest);
+        let paths = [word, &format!("templates/{word}"), from_above].map(|path| folder.join(path));
         paths.into_iter().filter(|path| path.is_file())
     })
 }
@@ -77,6 +77,10 @@ mod tests {
         write("config.yml", "# HOME\nobjects: [{objectTemplate: pod.yml}]");
         write("pod.yml", "a: {{ env \"PATH\" }}");
         write("other.yml", "a: {{ env \"HOME\" }}");
+        let told = named_in(&folder.path().join("config.yml"));
+        assert_eq!(told.into_keys().collect::<Vec<_>>(), ["PATH"]);
+        let own = folder.path().file_name().unwrap().display();
+        write("config.yml", &format!("objectTemplate: all/{own}/pod.yml"));
         let told = named_in(&folder.path().join("config.yml"));
         assert_eq!(told.into_keys().collect::<Vec<_>>(), ["PATH"]);
     }

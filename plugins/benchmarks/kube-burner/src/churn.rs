@@ -214,7 +214,7 @@ fn replace_objects(
         bulk.push(&mut execution.limiter, again)?;
     }
     creation.finish_bulk(execution, bulk)?;
-    creation.wait(execution, None)
+    creation.wait(execution, None, None)
 }
 
 /// kube-burner reads each deleted object to see that it is gone. These reads count in the job's pace, and lengthen each cycle.

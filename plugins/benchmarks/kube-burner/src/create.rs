@@ -136,7 +136,7 @@ impl<'a> Creation<'a> {
         if !is_grouped {
             self.create_group(execution, iterations, is_again, None)?;
             return if job.wait_when_finished {
-                self.wait(execution, None)
+                self.wait(execution, None, None)
             } else {
                 Ok(())
             };
@@ -144,7 +144,7 @@ impl<'a> Creation<'a> {
         for id in groups {
             self.create_group(execution, iterations, is_again, Some(id))?;
             if job.wait_when_finished || job.pod_wait {
-                self.wait(execution, Some(id))?;
+                self.wait(execution, Some(id), None)?;
             }
             self.end_group(execution, id)?;
         }
@@ -208,9 +208,9 @@ impl<'a> Creation<'a> {
                 self.push(execution, &mut bulk, at, (iteration, &namespace))?;
             }
             // As in kube-burner, only the first iteration of a namespace is waited for.
-            if waits_each && (!job.namespaced_iterations || waited.insert(namespace)) {
+            if waits_each && (!job.namespaced_iterations || waited.insert(namespace.clone())) {
                 self.finish_bulk(execution, bulk)?;
-                self.wait(execution, None)?;
+                self.wait(execution, None, Some(&namespace))?;
                 bulk = PacedBulk::new(name.clone(), total);
             }
             if job.job_iteration_delay.ns > 0 {
@@ -285,14 +285,18 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Waits until objects are ready, one kind after the other. Each kind has the whole `maxWaitTimeout`.
+    /// Waits until objects are ready, one kind after the other. Each kind has the whole `maxWaitTimeout`. `namespace` is
+    /// that of the iteration that has just ended, if the job waits after each.
     pub(crate) fn wait(
         &mut self,
         execution: &mut Execution<'_>,
         group: Option<i64>,
+        namespace: Option<&str>,
     ) -> Result<(), Failure> {
-        let job = self.work.job;
+        let (work, job) = (self.work, self.work.job);
         let max_wait_ns = job.max_wait_ns();
+        // Entries of one kind wait for the same objects, and each wait begins with a list.
+        let mut done = Vec::new();
         let mut late = std::mem::take(&mut self.late);
         for entry in self.of_group(group) {
             let problems = &mut execution.problems;
@@ -301,8 +305,10 @@ impl<'a> Creation<'a> {
                 own.wait_running(deadline, max_wait_ns, problems)?;
             }
             let is_in_time = problems.0.len() == before && !late.contains(&entry.index);
-            if let Some(awaited) = entry.awaited.as_ref().filter(|_| is_in_time) {
+            let awaited = entry.awaited(work, namespace);
+            if let Some(awaited) = awaited.filter(|one| is_in_time && !done.contains(one)) {
                 awaited.wait_until(deadline, job, problems)?;
+                done.push(awaited);
             }
             if let Some(own) = entry.group.as_mut().filter(|_| problems.0.len() > before) {
                 own.give_up();

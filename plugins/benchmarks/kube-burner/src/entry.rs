@@ -50,7 +50,7 @@ pub(crate) struct Entry<'a> {
     /// Follows the objects until they are ready; none if the job does not wait for them.
     pub(crate) group: Option<Group>,
     /// Objects that must all be ready at the end of a wait. Those of other entries and jobs may be among them.
-    pub(crate) awaited: Option<Awaited>,
+    awaited: Option<Awaited>,
     /// Number of creations in the present bulk.
     pub(crate) pushed: u64,
 }
@@ -120,16 +120,9 @@ impl<'a> Entry<'a> {
         &mut self,
         work: Work<'_>,
         run_id: &str,
-        Wait { own, mut awaited }: Wait,
+        Wait { own, awaited }: Wait,
         first: &Value,
     ) -> Result<(), Failure> {
-        if self.is_namespaced && self.object.wait_options.kind.is_empty() {
-            let names = match &*self.own_namespace {
-                "" => namespaces::all_of(work),
-                own => [own.to_owned()].into(),
-            };
-            awaited.namespaces = Some(names);
-        }
         self.awaited = Some(awaited);
         // A template may name another job in its labels. The entry's selector then finds none of its objects.
         let is_selected = first["metadata"]["labels"][JOB_LABEL] == *work.job.name;
@@ -149,6 +142,18 @@ impl<'a> Entry<'a> {
             })?);
         }
         Ok(())
+    }
+
+    /// What a wait covers after an iteration in `namespace`; with `None` at the end of the job.
+    pub(crate) fn awaited(&self, work: Work<'_>, namespace: Option<&str>) -> Option<Awaited> {
+        let mut awaited = self.awaited.clone()?;
+        if self.is_namespaced && self.object.wait_options.kind.is_empty() {
+            awaited.namespaces = Some(match (&*self.own_namespace, namespace) {
+                ("", None) => namespaces::all_of(work),
+                ("", Some(name)) | (name, _) => [name.to_owned()].into(),
+            });
+        }
+        Some(awaited)
     }
 
     /// Label selector of the objects that this entry creates.

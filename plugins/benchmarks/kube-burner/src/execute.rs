@@ -197,7 +197,7 @@ impl<'a> Execution<'a> {
         if let Some(creation) = &mut creation {
             if self.source.file.global.wait_when_finished {
                 let entries = creation.entries.iter();
-                let awaited = entries.filter_map(|entry| Some((job, entry.awaited.clone()?)));
+                let awaited = entries.filter_map(|entry| Some((job, entry.awaited(work, None)?)));
                 self.awaited_at_end.extend(awaited);
             }
             if is_whole && job.gc {

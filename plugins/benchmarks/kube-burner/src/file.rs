@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use crate::{duration::Duration, observe::Observe, steps::Steps};
 
-/// The default of kube-burner's `--timeout`, which limits hooks, and waits without a limit of their own.
+/// The default of kube-burner's `--timeout`: the limit of hooks, and of each wait that has none of its own.
 pub(crate) const LONGEST_NS: u64 = 4 * 60 * 60 * 1_000_000_000;
 
 #[derive(Clone, Debug, Default, Deserialize)]

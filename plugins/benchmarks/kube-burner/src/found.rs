@@ -38,7 +38,7 @@ pub(crate) fn served(kind: &manifest::Kind) -> Option<Served> {
     let call = cluster::Call::fetch(&format!("/{root}/{}", kind.api_version), workload::NOW);
     let mut list: Value = serde_json::from_slice(&workload::reply(&call.ok()?).ok()?.body).ok()?;
     let resources: Vec<Served> = serde_json::from_value(list.get_mut("resources")?.take()).ok()?;
-    let is_named = |one: &Served| one.kind == kind.kind || one.kind.to_lowercase() == kind.kind;
+    let is_named = |one: &Served| one.kind.eq_ignore_ascii_case(&kind.kind);
     let mut whole = resources.into_iter().filter(|one| !one.name.contains('/'));
     whole.find(is_named)
 }

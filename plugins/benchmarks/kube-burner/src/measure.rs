@@ -190,8 +190,16 @@ pub(crate) fn note_unjudged(execution: &Execution<'_>) {
     let file = &execution.source.file;
     let of_jobs = file.jobs.iter().flat_map(|job| &job.measurements);
     let all = file.global.measurements.iter().chain(of_jobs);
-    let limited = all.filter(|one| !one.thresholds.is_empty() && conditions(&one.name).is_some());
-    let names: BTreeSet<&str> = limited.map(|one| &*one.name).collect();
+    let known = all.filter(|one| conditions(&one.name).is_some());
+    let names = known.flat_map(|one| {
+        one.thresholds
+            .iter()
+            .map(|limit| match &*limit.condition_type {
+                growth::CONDITION => growth::PART,
+                _ => &*one.name,
+            })
+    });
+    let names: BTreeSet<&str> = names.collect();
     for name in names.difference(&execution.measured_names) {
         let message = format!("{name} has measured no objects, so its thresholds were not judged");
         run::report_finding("warning", "not-measured", &message);
@@ -309,7 +317,7 @@ impl Measured {
             .as_ref()
             .and_then(|growth| growth.report(&self.job))
         {
-            execution.measured_names.insert(growth::NAME);
+            execution.measured_names.insert(growth::PART);
             for message in missed.into_iter().filter(|_| is_whole) {
                 execution.problems.add("threshold-exceeded", message);
             }
@@ -396,7 +404,7 @@ impl Measured {
                 continue;
             }
             if reached.is_none_or(|count| count.reached == 0) {
-                // No claim is meant to be lost.
+                // A threshold of `Lost` is kept if no claim was lost.
                 let own = own.iter().filter(|_| *name != "Lost");
                 missed.extend(own.map(|threshold| {
                     format!(

@@ -21,6 +21,7 @@ pub(crate) struct Namespaces {
     pub(crate) may_be_of_template: bool,
 }
 
+/// Namespaces of all iterations, with those of the last step of `incrementalLoad`.
 pub(crate) fn all_of(work: Work<'_>) -> BTreeSet<String> {
     let last = work.job.most_iterations().saturating_sub(1);
     let step = work.job.iterations_per_namespace.max(1);

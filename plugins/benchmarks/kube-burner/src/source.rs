@@ -274,12 +274,15 @@ pub(crate) fn beside(folder: &str, name: &str, read_file: ReadFile<'_>) -> Resul
         return read_file(name);
     }
     read_file(&paths::join(folder, name)).or_else(|error| {
+        let own = folder.rsplit('/').next().unwrap_or_default();
         let rooted = format!("/{name}");
-        let below = rooted.rsplit_once(&format!("/{folder}/"));
-        let from_above = below.map_or(name.to_owned(), |(_, rest)| paths::join(folder, rest));
-        read_file(&paths::join(folder, &format!("templates/{name}")))
-            .or_else(|_| read_file(&from_above))
-            .map_err(|_| error)
+        let from_above = rooted.rsplit_once(&format!("/{own}/"));
+        let in_templates = format!("templates/{name}");
+        let mut others = [&*in_templates]
+            .into_iter()
+            .chain(from_above.map(|(_, rest)| rest));
+        let text = others.find_map(|name| read_file(&paths::join(folder, name)).ok());
+        text.ok_or(error)
     })
 }
 

@@ -138,7 +138,7 @@ impl Wait {
 }
 
 /// Existing objects of the run that must be ready.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Awaited {
     pub(crate) kind: manifest::Kind,
     selector: String,
@@ -206,7 +206,9 @@ impl Awaited {
         let paths = self.paths();
         let what = format!("wait for {} to be ready", self.kind.kind);
         let tracker = follow(&mut self.kind.clone(), |kind| {
-            let within = Scope::everywhere().labels(&self.selector);
+            let names = self.namespaces.as_ref().filter(|names| names.len() == 1);
+            let only = names.and_then(BTreeSet::first).map_or("", String::as_str);
+            let within = Scope::namespace(only).labels(&self.selector);
             let options = TrackerOptions::new(&what, kind, within)
                 .milestone(Milestone::new("deleted").on_deletion());
             (paths.iter()).fold(options, |options, path| options.capture(*path))

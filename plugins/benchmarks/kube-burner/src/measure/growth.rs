@@ -14,6 +14,8 @@ use crate::{
 pub(super) const NAME: &str = "pvcLatency";
 /// The name in thresholds; documents have `Resize`.
 pub(super) const CONDITION: &str = "Resized";
+/// The name in messages: claims may be measured although none has grown.
+pub(super) const PART: &str = "Resized of pvcLatency";
 
 const ASKED: &str = "/spec/resources/requests/storage";
 const GIVEN: &str = "/status/capacity/storage";
