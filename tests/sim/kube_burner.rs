@@ -363,6 +363,24 @@ fn a_deletion_is_over_before_the_next_kind_goes() {
 
 /// As `removeVolume` in kube-burner's `kubevirt.go`.
 #[test]
+fn a_patch_that_names_an_object_is_applied_to_no_other() {
+    let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm-0}\ndata: {a: b}\n";
+    let case = Case::new(&[("patch.yml", patch)]);
+    let make = json!({"name": "make", "namespace": "n", "jobIterations": 2, "objects": [{"objectTemplate": "cm.yml"}]});
+    let object = json!({"kind": "ConfigMap", "labelSelector": {"kube-burner.io/job": "make"},
+        "objectTemplate": "patch.yml", "patchType": "application/apply-patch+yaml"});
+    let apply = json!({"name": "apply", "jobType": "patch", "objects": [object]});
+    let ran = case.run(json!({"jobs": [make, apply]}), &[]).expect(3);
+    assert!(
+        ran.stdout
+            .contains("patch.yml names cm-0, so it cannot be applied to cm-1"),
+        "{}",
+        ran.stdout
+    );
+    assert_eq!(done(&case.report(), "patch ConfigMap of apply"), 1);
+}
+
+#[test]
 fn a_change_of_volumes_is_tried_fifteen_times_after_conflicts() {
     let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\
         \x20 running: true\n  template: {spec: {domain: {devices: {}}}}\n";

@@ -83,12 +83,20 @@ impl File {
         let after_all = self.jobs.iter().filter(|job| !job.gc && is_on("gcMetrics"));
         let hooks = after_all.flat_map(|job| &job.hooks);
         let hooks = hooks.filter(|hook| hook.when == "afterCleanup");
-        hooks
-            .map(|hook| {
-                let command = hook.cmd.join(" ");
-                format!("the hook `{command}` is not run: afterCleanup needs a job with gc")
-            })
-            .collect()
+        let hooks = hooks.map(|hook| {
+            let command = hook.cmd.join(" ");
+            format!("the hook `{command}` is not run: afterCleanup needs a job with gc")
+        });
+        // Without a propagation policy, API servers orphan the pods of these two kinds.
+        let deleting = self.jobs.iter().filter(|job| job.job_type == "delete");
+        let kinds = deleting
+            .flat_map(|job| &job.objects)
+            .map(|object| &*object.kind);
+        let owners = kinds.filter(|kind| matches!(*kind, "Job" | "ReplicationController"));
+        let owners = BTreeSet::from_iter(owners).into_iter().map(|kind| {
+            format!("the pods of each {kind} that a job deletes are deleted, too; kube-burner leaves them")
+        });
+        hooks.chain(owners).collect()
     }
 
     /// Keys that the types of this crate do not have, by their places, such as `jobs[0].`.

@@ -128,25 +128,30 @@ fn operate(
     };
     let total = found.objects.len() as u64 * (iterations.end - iterations.start);
     let mut bulk = PacedBulk::new(format!("{what} of {}", job.name), total);
+    let mut unfit = Vec::new();
     for iteration in iterations {
         for target in &found.objects {
             let (namespace, name) = (&*target.namespace, &*target.name);
             let operation = match &*job.job_type {
-                "delete" => Some(Operation::delete(Kind::from(kind), namespace, name)),
-                "read" => Some(Operation::get(Kind::from(kind), namespace, name)),
-                "patch" => patch(work, run_id, (index, kind), (iteration, target))?,
-                _ => match kubevirt::operation(work, run_id, object, (iteration, target)) {
-                    Err(failure) if failure.code == "not-found" => {
-                        execution.problems.add("operation-failed", failure.message);
-                        None
-                    }
-                    operation => Some(operation?),
-                },
+                "delete" => Ok(Some(Operation::delete(Kind::from(kind), namespace, name))),
+                "read" => Ok(Some(Operation::get(Kind::from(kind), namespace, name))),
+                "patch" => patch(work, run_id, (index, kind), (iteration, target)),
+                _ => kubevirt::operation(work, run_id, object, (iteration, target)).map(Some),
             };
-            if let Some(operation) = operation {
-                bulk.push(&mut execution.limiter, operation)?;
+            match operation {
+                Ok(Some(operation)) => bulk.push(&mut execution.limiter, operation)?,
+                Ok(None) => {}
+                Err(failure) if failure.code == "not-found" => unfit.push(failure.message),
+                Err(failure) => return Err(failure),
             }
         }
+    }
+    if let Some(first) = unfit.first() {
+        let message = format!(
+            "{first} ({} of {total} operations are left out)",
+            unfit.len()
+        );
+        execution.problems.add("operation-failed", message);
     }
     let (outcome, failures) = bulk.finish(&mut execution.limiter)?;
     execution.changed += outcome.succeeded;
@@ -199,6 +204,12 @@ fn patch(
         "application/json-patch+json" => "json",
         "application/merge-patch+json" => "merge",
         "application/apply-patch+yaml" => {
+            let named = body["metadata"]["name"].as_str().unwrap_or_default();
+            if !["", &target.name].contains(&named) {
+                let (file, name) = (&object.object_template, &target.name);
+                let message = format!("{file} names {named}, so it cannot be applied to {name}");
+                return Err(Failure::new("not-found", message));
+            }
             if let Some(metadata) = manifest::fields_at(&mut body, &["metadata"]) {
                 metadata.insert("name".to_owned(), (&*target.name).into());
                 metadata.insert("namespace".to_owned(), (&*target.namespace).into());

@@ -220,6 +220,17 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
     assert!(checked(limit("Ready", "P99")).is_ok());
 }
 
+#[test]
+fn pods_that_kube_burner_would_leave_are_named() {
+    let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"a": "b"}});
+    let source = checked(json!([{"jobType": "delete", "objects": [jobs]}])).unwrap();
+    assert!(
+        source.notes[0].starts_with("the pods of each Job"),
+        "{:?}",
+        source.notes
+    );
+}
+
 /// A variable is named even if a key of the file has the same name.
 #[test]
 fn a_variable_that_no_template_reads_is_named() {
