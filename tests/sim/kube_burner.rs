@@ -361,7 +361,6 @@ fn a_deletion_is_over_before_the_next_kind_goes() {
     assert_eq!(watches, [2, 3]);
 }
 
-/// As `removeVolume` in kube-burner's `kubevirt.go`.
 #[test]
 fn a_patch_that_names_an_object_is_applied_to_no_other() {
     let patch = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: cm-0}\ndata: {a: b}\n";
@@ -380,6 +379,7 @@ fn a_patch_that_names_an_object_is_applied_to_no_other() {
     assert_eq!(done(&case.report(), "patch ConfigMap of apply"), 1);
 }
 
+/// As `removeVolume` in kube-burner's `kubevirt.go`.
 #[test]
 fn a_change_of_volumes_is_tried_fifteen_times_after_conflicts() {
     let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\

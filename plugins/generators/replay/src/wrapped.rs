@@ -44,7 +44,8 @@ impl Events {
     pub(crate) fn of(line: &[u8]) -> Self {
         let mut events = Self::default();
         let may_wrap = match line.strip_prefix(EVENT) {
-            Some(rest) => NEXT_EVENT.find(rest).is_some(),
+            // In an array with one event on each line, a comma or a bracket follows.
+            Some(rest) => NEXT_EVENT.find(rest).is_some() || !rest.trim_ascii_end().ends_with(b"}"),
             // The JSON in a line of a trace is a body.
             None => {
                 line.trim_ascii_start().starts_with(b"{")

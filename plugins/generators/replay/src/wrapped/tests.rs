@@ -15,6 +15,14 @@ fn event(id: u32, stage: &str) -> String {
 }
 
 #[test]
+fn an_event_of_an_array_is_found_on_its_own_line() {
+    let event = event(1, "ResponseComplete");
+    for end in [",", ", \r", "]"] {
+        assert_eq!(events(format!("{event}{end}").as_bytes()), [&*event]);
+    }
+}
+
+#[test]
 fn an_event_is_found_in_what_stands_around_it() {
     let event = r#"{"userAgent":"a \"b\"","requestURI":"/api/v1/pods?a={}","stage":"Panic"}"#;
     let text = json!(event).to_string();
