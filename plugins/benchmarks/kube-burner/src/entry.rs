@@ -144,7 +144,7 @@ impl<'a> Entry<'a> {
         Ok(())
     }
 
-    /// What a wait covers after an iteration in `namespace`; with `None` at the end of the job.
+    /// The objects to wait for after an iteration in `namespace`, or with `None` at the end of the job.
     pub(crate) fn awaited(&self, work: Work<'_>, namespace: Option<&str>) -> Option<Awaited> {
         let mut awaited = self.awaited.clone()?;
         if self.is_namespaced && self.object.wait_options.kind.is_empty() {

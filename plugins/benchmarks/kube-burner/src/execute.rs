@@ -3,7 +3,7 @@
 use std::{cell::Cell, collections::BTreeSet};
 
 use kperf_sdk::{benchmark::prelude::*, random::Random};
-use workload::{Problems, ms};
+use workload::{Problems, changes, ms};
 
 use crate::{
     beside::{Hooks, Watchers},
@@ -277,11 +277,7 @@ impl<'a> Execution<'a> {
     /// Reports failed creations. If the objects exist already, only their number at the end of the job counts.
     pub(crate) fn note_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
         // Conflicts, such as those of quotas, have the same status as objects that exist.
-        let existing = outcome
-            .errors
-            .iter()
-            .find(|one| one.key == "already-exists");
-        if existing.is_none_or(|count| count.value != outcome.failed.to_string()) {
+        if changes::errors_of(outcome, "already-exists") < outcome.failed {
             self.problems.add("creation-failed", message);
         } else if self.told.insert(message.clone()) {
             run::report_finding("warning", "already-there", &message);

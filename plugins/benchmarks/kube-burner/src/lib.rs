@@ -88,7 +88,7 @@ impl Benchmark for KubeBurner {
         let folder = workload::paths::directory_of(&config.config);
         let mut profiles = Profiles::read(&source.file, folder, &|path| run::read_file(path))?;
         profiles.environment = config.environment;
-        profiles.note_unjudged()?;
+        profiles.check()?;
         if context.dry_run {
             dry_run::run(&context, &source)?;
             return Ok(Verdict::passed("nothing was created"));

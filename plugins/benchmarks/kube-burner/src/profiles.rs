@@ -104,7 +104,7 @@ impl Profiles {
     }
 
     /// Warns if there is no Prometheus to ask. With one, refuses a profile that is not there, as kube-burner does.
-    pub(crate) fn note_unjudged(&mut self) -> Result<(), Failure> {
+    pub(crate) fn check(&mut self) -> Result<(), Failure> {
         if self.names.is_empty() {
             return Ok(());
         }

@@ -107,7 +107,7 @@ impl Lines {
         }
     }
 
-    /// What was skipped so far, and how much of each.
+    /// Kinds of input that were skipped so far, each with its count.
     pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let all = [
             ("events that are cut", self.cut_events),

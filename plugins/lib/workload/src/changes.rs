@@ -58,3 +58,9 @@ pub fn failures(what: &str, outcome: &BulkOutcome) -> Option<String> {
     let why = outcome.messages.first().map_or("", String::as_str);
     (outcome.failed > 0).then(|| format!("{what}: {} of {all} failed: {why}", outcome.failed))
 }
+
+/// Number of failures of a class, such as `http/500` or `already-exists`.
+pub fn errors_of(outcome: &BulkOutcome, class: &str) -> u64 {
+    let errors = outcome.errors.iter().filter(|one| one.key == class);
+    errors.filter_map(|one| one.value.parse::<u64>().ok()).sum()
+}

@@ -241,10 +241,7 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
 /// A sentence if operations failed. As in ClusterLoader2, it is no error if an object to create exists already: a
 /// request that was retried may have created it.
 fn judge(outcome: &BulkOutcome) -> Option<String> {
-    let count = |class: &str| -> u64 {
-        let errors = outcome.errors.iter().filter(|one| one.key == class);
-        errors.filter_map(|one| one.value.parse::<u64>().ok()).sum()
-    };
+    let count = |class| workload::changes::errors_of(outcome, class);
     let failed = outcome.failed.saturating_sub(count("already-exists"));
     if failed == 0 {
         return None;
