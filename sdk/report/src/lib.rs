@@ -139,7 +139,7 @@ pub struct Exchanges {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FailedExchange {
-    /// Class of the failure: `http`, `http2-protocol`, `connection` or `unknown`.
+    /// Class of the failure: `http`, `http2-protocol`, `connection`, `content-type`, `content-encoding` or `unknown`.
     pub class: String,
     /// HTTP status; 0 if there was none.
     pub status: u32,
