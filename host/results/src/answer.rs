@@ -60,9 +60,11 @@ impl Outcome {
 pub struct Circumstances {
     /// Set if something is missing because a server was unreachable: a sentence that names the server.
     pub unreachable: Option<String>,
-    /// True if the report is a sum of others. If nothing in it succeeded, the run has not failed, as each report has its own
-    /// answer.
+    /// True if the report was merged from finished runs. Their stored results then decide whether a run had no successful
+    /// request, in `unsuccessful`: the sum of the requests cannot tell.
     pub is_sum: bool,
+    /// Set if a merged run had no successful request: a sentence that names the run.
+    pub unsuccessful: Option<String>,
     /// Set if runners or other parts are missing: a sentence about them.
     pub missing: Option<String>,
     /// True if objects of the run could not be deleted.
@@ -72,11 +74,14 @@ pub struct Circumstances {
 /// Decides the answer and writes it into the report. The limits must have been judged before.
 pub fn give(report: &mut Report, circumstances: &Circumstances) -> Outcome {
     if is_generator_limit(report) {
-        let limits = report.thresholds.iter_mut();
-        for limit in limits.filter(|limit| limit.reason.is_empty() && is_of_loads(limit)) {
-            limit.passed = false;
-            limit.reason = GENERATOR_LIMIT.to_owned();
+        let mut thresholds = std::mem::take(&mut report.thresholds);
+        for threshold in &mut thresholds {
+            if threshold.reason.is_empty() && depends_on_generator(threshold, report) {
+                threshold.passed = false;
+                threshold.reason = GENERATOR_LIMIT.to_owned();
+            }
         }
+        report.thresholds = thresholds;
     }
     let (outcome, message) = decide(report, circumstances);
     report.answer = outcome.because(message);
@@ -90,8 +95,10 @@ fn is_generator_limit(report: &Report) -> bool {
     report.verdict == "invalid" && !report.is_server_behind()
 }
 
-fn is_of_loads(limit: &Threshold) -> bool {
-    ThresholdSpec::parse(&limit.expression).is_ok_and(|limit| limit.is_of_loads())
+/// True if a saturated load generator may have changed the result of the threshold.
+fn depends_on_generator(threshold: &Threshold, report: &Report) -> bool {
+    ThresholdSpec::parse(&threshold.expression)
+        .is_ok_and(|spec| spec.is_of_loads() && !spec.fails_on_server_errors(report))
 }
 
 /// Message of the first finding with this code.
@@ -136,7 +143,12 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
             cause.unwrap_or_else(|| "the run was stopped before its end".to_owned()),
         );
     }
-    let unsuccessful = without_success(report).filter(|_| !circumstances.is_sum);
+    let unsuccessful = if circumstances.is_sum {
+        let message = circumstances.unsuccessful.clone();
+        message.map(|message| (Outcome::NoAnswer, message))
+    } else {
+        without_success(report)
+    };
     if let Some((Outcome::Unreachable, message)) = unsuccessful {
         return (Outcome::Unreachable, message);
     }
@@ -160,7 +172,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
 pub const TIMED_OUT: &str = "run/timeout";
 
 /// No answer if none of the requests succeeded. None if one did, or if no request was due.
-fn without_success(report: &Report) -> Option<(Outcome, String)> {
+pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
     let (mut due, mut answered, mut refused) = (0, 0, 0);
     for phase in report.phases.iter().filter(|one| !one.is_bulk()) {
         if phase.overall.succeeded > 0 {

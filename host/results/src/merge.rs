@@ -8,6 +8,7 @@ mod intervals;
 mod judged;
 mod lines;
 mod metrics;
+mod outcomes;
 mod parallel;
 mod periods;
 mod phase;
@@ -28,6 +29,7 @@ pub use self::{
     parallel::{Outcome, merge_all},
 };
 use self::{profile::Profile, read::Checked, sum::Sum};
+use crate::answer::Circumstances;
 
 /// Most missing runners that are named.
 const NAMED: usize = 100;
@@ -48,6 +50,8 @@ pub struct Merged {
     pub report: Report,
     /// In the order in which the reports were added.
     pub runners: Vec<RunnerLine>,
+    /// What the results of the single runs add to the result of the merged report.
+    pub circumstances: Circumstances,
 }
 
 /// A report that could not be merged. It did not change the reports merged before.

@@ -31,6 +31,7 @@ use crate::{histogram, measured::WATCH_DELIVERY};
 
 mod parse;
 mod select;
+mod server_errors;
 mod unit;
 
 pub use parse::ParseError;

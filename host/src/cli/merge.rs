@@ -9,10 +9,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use kperf_results::{
-    answer::Circumstances,
-    merge::{self, Merged, Options, merge_all},
-};
+use kperf_results::merge::{self, Merged, Options, merge_all};
 
 use crate::{
     cli::{
@@ -31,13 +28,10 @@ pub fn run(args: &MergeArgs, live: &Live) -> Result<Exit, Failed> {
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let merged = merge_files(args, live)?;
+    let circumstances = merged.circumstances.clone();
     let report = merged.judge(&limits, args.runner_lines).report;
     let exports = Exports::begin(outputs, &report.run_id)?;
     let on_stderr = exports.are_on_stdout();
-    let circumstances = Circumstances {
-        is_sum: true,
-        ..Circumstances::default()
-    };
     Ok(run::deliver(report, &circumstances, exports, on_stderr))
 }
 
@@ -82,7 +76,8 @@ const NAMED: usize = 10;
   kperf-host merge results/ --output json=whole.json --threshold 'response p99 <= 1s'
   kperf-host merge results/ --skip-bad --output kperf-json --output-set kperf-json.format=flat
 
-The exit code is that of the worst run: 5 if a plugin failed in one, 130 if one was interrupted, 3 if a limit was not kept.
+The exit code is that of the worst run, for example 5 if a plugin failed, 130 if a run was interrupted, and 3 if a run had no
+successful request. Thresholds are evaluated again, on the merged data.
 ")]
 pub struct MergeArgs {
     /// What `--output json=FILE` wrote, plain or compressed with gzip; a folder means every .json and .json.gz in it,

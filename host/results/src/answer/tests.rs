@@ -168,3 +168,23 @@ fn a_benchmark_answers_for_itself() {
         assert_eq!(given(report), (expected, "search: 940 a second".to_owned()));
     }
 }
+
+#[test]
+fn saturated_generator_does_not_excuse_server_errors() {
+    const TIMEOUT: &str = "connection/request deadline exceeded";
+    for (expression, class, expected) in [
+        ("errors ratio < 1%", "http/500", Outcome::Missed),
+        ("errors count == 0", "http/429", Outcome::Missed),
+        ("failed <= 5", "connection/EOF", Outcome::Missed),
+        ("errors ratio < 1%", TIMEOUT, Outcome::NoAnswer),
+        // The threshold holds, but the server did not get the planned load.
+        ("errors ratio < 50%", "http/500", Outcome::NoAnswer),
+    ] {
+        let mut report = load(80, class);
+        report.verdict = "invalid".to_owned();
+        report.findings = vec![error("self-check/send-lag", "late")];
+        let spec = ThresholdSpec::parse(expression).unwrap();
+        report.thresholds = crate::threshold::evaluate(&report, &[spec]);
+        assert_eq!(given(report).0, expected, "{expression} with {class}");
+    }
+}

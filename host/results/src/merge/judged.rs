@@ -9,6 +9,9 @@ use crate::threshold::{self, ThresholdSpec};
 pub struct Judged {
     pub report: Report,
     limits: Vec<ThresholdSpec>,
+    /// Thresholds that cannot be evaluated on a report, such as the tolerances of network benchmarks. They keep their worst
+    /// stored result.
+    stored: Vec<Threshold>,
 }
 
 impl Merged {
@@ -29,14 +32,18 @@ impl Merged {
             report.findings.push(finding);
         }
         let mut limits: Vec<ThresholdSpec> = Vec::new();
-        for Threshold { expression, .. } in &report.thresholds {
-            match ThresholdSpec::parse(expression) {
+        let mut stored = Vec::new();
+        for threshold in std::mem::take(&mut report.thresholds) {
+            match ThresholdSpec::parse(&threshold.expression) {
                 Ok(limit) => limits.push(limit),
-                Err(error) => {
-                    let message =
-                        format!("a limit of the reports cannot be judged: {expression}: {error}");
+                Err(_) => {
+                    let message = format!(
+                        "the threshold `{}` cannot be evaluated on merged data, so it keeps the worst result of the single runs",
+                        threshold.expression
+                    );
                     let finding = Finding::new("warning", "merge/threshold", message);
                     report.findings.push(finding);
+                    stored.push(threshold);
                 }
             }
         }
@@ -45,18 +52,28 @@ impl Merged {
                 limits.push(limit.clone());
             }
         }
-        report.thresholds = threshold::evaluate(&report, &limits);
-        Judged { report, limits }
+        let mut judged = Judged {
+            report,
+            limits,
+            stored,
+        };
+        judged.evaluate();
+        judged
     }
 }
 
 impl Judged {
+    fn evaluate(&mut self) {
+        self.report.thresholds = threshold::evaluate(&self.report, &self.limits);
+        self.report.thresholds.extend_from_slice(&self.stored);
+    }
+
     /// Adds the server's own metrics from the time of the run, and judges the limits again, as some may refer to these metrics.
     pub fn add_server(&mut self, metrics: &[Metric], findings: &[Finding]) {
         let report = &mut self.report;
         report.metrics.extend_from_slice(metrics);
         report.findings.extend_from_slice(findings);
-        report.thresholds = threshold::evaluate(report, &self.limits);
+        self.evaluate();
     }
 
     /// Removes limits on the server's own metrics if these were not collected: such limits are neither kept nor missed. A
@@ -71,6 +88,6 @@ impl Judged {
             let finding = Finding::new("warning", "server/limit-not-judged", message);
             report.findings.push(finding);
         }
-        report.thresholds = threshold::evaluate(report, &self.limits);
+        self.evaluate();
     }
 }

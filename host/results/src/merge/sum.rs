@@ -11,6 +11,7 @@ use super::{
     intervals::Intervals,
     lines::RunnerLine,
     metrics::Metrics,
+    outcomes::Outcomes,
     periods::Periods,
     phase::{ENDS, PhaseSum},
     texts::{Facts, Findings, Texts},
@@ -37,8 +38,9 @@ pub(super) struct Sum {
     servers: Texts<4>,
     versions: Texts<4>,
     plugins: Vec<Plugin>,
-    /// The limits as written in the reports, without their results.
-    limits: Vec<Threshold>,
+    /// The thresholds of the reports, each with its first failure, or else with its first result.
+    limits: InOrder<String, Option<Threshold>>,
+    outcomes: Outcomes,
     periods: Periods,
     /// True if a run was longer than its phases together.
     has_more_than_phases: bool,
@@ -60,6 +62,7 @@ impl Sum {
     /// Adds a report. It must have been checked before.
     pub(super) fn add(&mut self, runner: &str, report: Report, decoded: &Decoded, keeps_raw: bool) {
         let line = RunnerLine::new(runner, &report);
+        self.outcomes.add(runner, &report);
         self.descriptions.add(runner, &report.description);
         self.labels.add_all(runner, &report.labels);
         self.environment.add_all(runner, &report.environment);
@@ -84,11 +87,13 @@ impl Sum {
             add_new(&mut self.plugins, plugin);
         }
         for limit in report.thresholds {
-            let limit = Threshold {
-                expression: limit.expression,
-                ..Threshold::default()
-            };
-            add_new(&mut self.limits, limit);
+            if let Some(worst) = self.limits.entry(limit.expression.clone(), MOST)
+                && worst
+                    .as_ref()
+                    .is_none_or(|worst| worst.passed && !limit.passed)
+            {
+                *worst = Some(limit);
+            }
         }
         for one in report.distributions {
             let key = (one.name, one.labels);
@@ -148,6 +153,7 @@ impl Sum {
             times: times.finish_exact(),
             missing,
         });
+        let thresholds = self.limits.entries.into_iter();
         let start_unix_us = self.periods.start_unix_us();
         let report = Report {
             schema: SCHEMA.to_owned(),
@@ -170,7 +176,7 @@ impl Sum {
             plugins: self.plugins,
             metrics,
             distributions: distributions.collect(),
-            thresholds: self.limits,
+            thresholds: thresholds.filter_map(|(_, worst)| worst).collect(),
             overall,
             series,
             intervals: self.intervals.finish(&names),
@@ -184,7 +190,11 @@ impl Sum {
             let offset_us = line.start_unix_us - earliest.unwrap_or_default();
             line.start_offset_ns = offset_us.saturating_mul(1_000);
         }
-        Merged { report, runners }
+        Merged {
+            report,
+            runners,
+            circumstances: self.outcomes.finish(),
+        }
     }
 
     /// Findings about the merge itself.

@@ -19,7 +19,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    fn add(&mut self, runner: &str) {
+    pub(super) fn add(&mut self, runner: &str) {
         if self.first.len() < NAMED {
             self.first.push(runner.to_owned());
         }

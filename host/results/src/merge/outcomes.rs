@@ -1,0 +1,61 @@
+//! Carries the results of the merged runs into the merged report, where its numbers alone would lose them.
+
+use kperf_report::Report;
+
+use super::texts::Names;
+use crate::answer::{Circumstances, Outcome, without_success};
+
+#[derive(Debug, Default)]
+pub(super) struct Outcomes {
+    unreachable: Option<Runs>,
+    incomplete: Option<Runs>,
+    unsuccessful: Option<Runs>,
+    is_left_behind: bool,
+}
+
+/// The runs with one outcome.
+#[derive(Debug)]
+struct Runs {
+    names: Names,
+    /// The message of the first run.
+    message: String,
+}
+
+impl Outcomes {
+    /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
+    /// Reports of the first release have no result, and their runs exited with 0 even without a successful request.
+    pub(super) fn add(&mut self, runner: &str, report: &Report) {
+        let is = |outcome: Outcome| report.answer.outcome == outcome.as_str();
+        self.is_left_behind |= is(Outcome::LeftBehind);
+        // A run that is inconclusive only because of a threshold is evaluated again, on the merged numbers.
+        let is_unsuccessful = || {
+            without_success(report).is_some()
+                || report.thresholds.iter().all(|threshold| threshold.passed)
+        };
+        let runs = if is(Outcome::Unreachable) {
+            &mut self.unreachable
+        } else if is(Outcome::Incomplete) {
+            &mut self.incomplete
+        } else if is(Outcome::NoAnswer) && is_unsuccessful() {
+            &mut self.unsuccessful
+        } else {
+            return;
+        };
+        let runs = runs.get_or_insert_with(|| Runs {
+            names: Names::default(),
+            message: report.answer.message.clone(),
+        });
+        runs.names.add(runner);
+    }
+
+    pub(super) fn finish(self) -> Circumstances {
+        let describe = |runs: Runs| format!("{}: {}", runs.names, runs.message);
+        Circumstances {
+            unreachable: self.unreachable.map(describe),
+            missing: self.incomplete.map(describe),
+            unsuccessful: self.unsuccessful.map(describe),
+            is_left_behind: self.is_left_behind,
+            is_sum: true,
+        }
+    }
+}

@@ -1,0 +1,62 @@
+//! Evaluates error thresholds on the failures that a saturated load generator cannot have caused.
+
+use kperf_report::{Report, Series};
+
+use super::{
+    Comparison, Statistic, Subject, ThresholdSpec, never_sent_share,
+    select::{Selector, is_same},
+};
+
+/// Error classes whose members are mostly timeouts and local errors.
+const CLIENT_CLASSES: [&str; 2] = ["connection/", "unknown/"];
+/// The members of those classes that the server or the network causes.
+const CLOSED_BY_SERVER: [&str; 4] = [
+    "connection/connection refused",
+    "connection/connection reset by peer",
+    "connection/EOF",
+    "connection/unexpected EOF",
+];
+
+impl ThresholdSpec {
+    /// True if this is an upper bound on errors that is exceeded even if every request that timed out or was never sent had
+    /// succeeded.
+    pub(crate) fn fails_on_server_errors(&self, report: &Report) -> bool {
+        if !matches!(self.comparison, Comparison::AtMost | Comparison::Below)
+            && (self.comparison != Comparison::Equal || self.limit != 0.0)
+        {
+            return false;
+        }
+        let series = match &self.subject {
+            Subject::Errors(selector) => selector.series(report),
+            Subject::Named(Selector {
+                name: Some(name),
+                labels,
+            }) if labels.is_empty() && is_same(name, "failed") => vec![&report.overall],
+            Subject::Named(_) | Subject::Times(..) => return false,
+        };
+        series.into_iter().any(|series| {
+            let errors = server_errors(series) as f64;
+            let arrivals = series.sent as f64 / (1.0 - never_sent_share(report, &[series]));
+            let value = match self.statistic {
+                Statistic::Ratio => errors / arrivals,
+                _ => errors,
+            };
+            errors > 0.0 && !self.comparison.holds(value, self.limit)
+        })
+    }
+}
+
+fn server_errors(series: &Series) -> u64 {
+    let is_server_error = |class: &str| {
+        let is_client_class = CLIENT_CLASSES
+            .iter()
+            .any(|prefix| class.starts_with(prefix));
+        !is_client_class || CLOSED_BY_SERVER.contains(&class)
+    };
+    series
+        .errors
+        .iter()
+        .filter(|(class, _)| is_server_error(class))
+        .map(|(_, count)| *count)
+        .fold(0, u64::saturating_add)
+}
