@@ -40,7 +40,12 @@ pub fn wait(phase: &load::Phase, work: Work) -> Result<Verdict, Failure> {
         "{} of {} requests succeeded",
         outcome.succeeded, outcome.sent
     );
+    // Latencies cover successful requests only, so they no longer describe the scenario's load.
+    let mostly_failed = outcome.failed > outcome.succeeded;
     Ok(match work {
+        Work::Done(_) if mostly_failed => Verdict::failed(format!(
+            "only {load}; check the errors, and lower --rate if the server is overloaded"
+        )),
         Work::Done(text) if text.is_empty() => Verdict::passed(load),
         Work::Done(text) => Verdict::passed(format!("{load}; {text}")),
         Work::Failed(failure) => Verdict::failed(format!(
