@@ -47,6 +47,7 @@ use crate::{
     plugins::{Plugins, files::Files},
     process::{
         exit::{Exit, Failed, OrExit as _},
+        shutdown,
         waiter::Waiter,
     },
     run::{
@@ -111,6 +112,7 @@ pub fn run(
     let epoch = Instant::now();
     let stop = Stop::new();
     signals::install(&stop);
+    let setup = signals::Setup::start();
     let mut run = Run::begin(job, None, live)?;
     let waiter = Waiter::with_threads(2).or_exit(Exit::Failure)?;
     let _within = waiter.enter();
@@ -121,6 +123,7 @@ pub fn run(
     let observer = observe(&run, benchmark);
     let cores = CoresOfServers::find(&run, benchmark, &waiter);
     let cores_before = cores.now(&waiter);
+    drop(setup);
 
     let end = waiter.wait(end::play(&host, &run, &stop));
     // The objects in a simulator of this process end with the process.
@@ -132,11 +135,6 @@ pub fn run(
         crate::servers::results(&observer.finish(&stop), &Sent::default())
     });
     let window = (run.start, SystemTime::now());
-    let circumstances = Circumstances {
-        is_left_behind: host.clean_up(&waiter, live) || groups_left,
-        ..Circumstances::default()
-    };
-    drop(cleaning);
 
     let ended = end.report(&host);
     let (phases, mut results, told) = host.reported.take(measured, ended);
@@ -151,22 +149,33 @@ pub fn run(
         // Only kperf's result, which lists errors one by one, needs every exchange.
         whole.phases.iter_mut().for_each(|phase| phase.raw = None);
     }
-    // The output of a dry run that fails is the reason alone.
-    run.job.summary_on_stderr |= benchmark.dry_run && !end.is_pass();
-    // Before `finish`, which ends a simulator in this process.
-    let cores_after = cores.now(&waiter);
-    let kept = benchmark.kperf.as_ref().map(|_| whole.clone());
-    // After the clean-up, which gives Prometheus time to scrape the end of the run.
-    let mut finished = run.finish(whole, window, &circumstances, &stop, live);
-    if let Some((kperf, report)) = benchmark.kperf.as_ref().zip(kept) {
-        let cores = (&cores_before, &cores_after);
+
+    // The clean-up may take minutes, so save the results first.
+    let mut is_kperf_written = true;
+    if let Some(kperf) = &benchmark.kperf {
+        let cores = (&cores_before, &cores.now(&waiter));
         if let Err(error) = write_kperf(&waiter, kperf, &facts, phases, &told, cores) {
             live.say(&format!("kperf's result: {error:#}"));
-            live.say(&export::keep(&report));
-            if finished.exit == Exit::Success {
-                finished.exit = Exit::Output;
-            }
+            live.say(&export::keep(&whole));
+            is_kperf_written = false;
         }
+    }
+    if cleaning.is_some() && !benchmark.dry_run {
+        run.checkpoint(&whole, "the cleanup");
+    }
+    let circumstances = Circumstances {
+        is_left_behind: host.clean_up(&waiter, live) || groups_left,
+        ..Circumstances::default()
+    };
+    drop(cleaning);
+    whole.findings.splice(..0, host.reported.take_findings());
+
+    // The output of a dry run that fails is the reason alone.
+    run.job.summary_on_stderr |= benchmark.dry_run && !end.is_pass();
+    // After the clean-up, which gives Prometheus time to scrape the end of the run.
+    let mut finished = run.finish(whole, window, &circumstances, &stop, live);
+    if !is_kperf_written && finished.exit == Exit::Success {
+        finished.exit = Exit::Output;
     }
     if end.is_bad_config() {
         finished.exit = Exit::Usage;
@@ -211,7 +220,8 @@ impl CoresOfServers {
 
     fn now(&self, waiter: &Waiter) -> Cores {
         let scraper = self.0.as_ref()?;
-        waiter.wait(kperf::cores(scraper))
+        let cores = shutdown::with_grace(Duration::from_secs(2), kperf::cores(scraper));
+        waiter.wait(cores).flatten()
     }
 }
 

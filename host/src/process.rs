@@ -4,4 +4,5 @@ pub mod exit;
 pub mod new_file;
 pub mod open_files;
 pub(crate) mod regular_file;
+pub mod shutdown;
 pub mod waiter;

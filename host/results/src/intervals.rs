@@ -9,14 +9,14 @@ const MOST_SERIES: usize = 2_000;
 /// Most series in all intervals of all phases, because a benchmark may have thousands of phases.
 const MOST_SERIES_IN_ALL: usize = 10 * MOST_SERIES;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Intervals {
     /// In the order in which the phases began. Several phases may run at the same time.
     phases: Vec<PhaseIntervals>,
     series: usize,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct PhaseIntervals {
     kept: Vec<Interval>,
     series: usize,

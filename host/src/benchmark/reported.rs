@@ -228,6 +228,11 @@ impl Reported {
         self.0.lock().results.findings.push(finding);
     }
 
+    /// The findings that were added after [`Self::take`].
+    pub(crate) fn take_findings(&self) -> Vec<report::Finding> {
+        std::mem::take(&mut self.0.lock().results.findings)
+    }
+
     pub(crate) fn phase(&self, mut phase: MeasuredPhase) {
         phase.report.name = cut(phase.report.name, WORD_BYTES);
         let mut kept = self.0.lock();

@@ -3,7 +3,7 @@
 //! Exporters live on one thread of their own. One that fails is named in the result and does not touch
 //! the others, the run, or the terminal summary.
 
-use std::{path::PathBuf, sync::Arc};
+use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use kperf_load::result::Interval;
@@ -16,13 +16,19 @@ use crate::{
     output::sink::{Destination, ExporterSink},
     process::{
         exit::{Exit, Failed, OrExit as _},
-        new_file,
+        new_file, shutdown,
         waiter::Waiter,
     },
     terminal,
 };
 
+/// How long a run waits for a checkpoint. The exporters' thread may be waiting for a server.
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long all deliveries to URLs may go on after a signal.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
+
 /// One `--output`: an exporter, its configuration and where it writes.
+#[derive(Clone)]
 pub struct ExportTarget {
     /// As written in `--output`, without the destination.
     pub name: String,
@@ -33,6 +39,14 @@ pub struct ExportTarget {
 }
 
 impl ExportTarget {
+    /// True if the exporter can run twice without side effects, the second result replacing the first.
+    fn takes_checkpoints(&self) -> bool {
+        let Destination::File(path) = &self.destination else {
+            return false;
+        };
+        self.is_bundled && (path.is_file() || !path.exists())
+    }
+
     pub fn check(&self) -> Result<(), Failed> {
         self.destination.check().map_err(|failure| {
             Exit::Usage.because(anyhow!(
@@ -56,6 +70,8 @@ pub struct Delivered {
 
 enum Message {
     Interval(Box<report::Interval>),
+    /// A provisional report. The sender is dropped once the report is written.
+    Checkpoint(Box<report::Report>, std::sync::mpsc::Sender<()>),
     /// The report, and the runs that it compares if it is a comparison.
     Finish(Box<report::Report>, Vec<report::Report>),
 }
@@ -64,6 +80,7 @@ pub struct Exports {
     messages: mpsc::UnboundedSender<Message>,
     thread: Option<std::thread::JoinHandle<Delivered>>,
     are_on_stdout: bool,
+    takes_checkpoints: bool,
 }
 
 impl Exports {
@@ -76,6 +93,7 @@ impl Exports {
             messages,
             thread: None,
             are_on_stdout: outputs.iter().any(|output| output.destination.is_stdout()),
+            takes_checkpoints: outputs.iter().any(ExportTarget::takes_checkpoints),
         };
         if outputs.is_empty() {
             return Ok(exports);
@@ -104,6 +122,16 @@ impl Exports {
     /// Takes the intervals that the engine measures.
     pub fn feed(&self) -> Feed {
         Feed(self.thread.is_some().then(|| self.messages.clone()))
+    }
+
+    /// Writes a provisional report to the regular files of built-in exporters.
+    pub fn checkpoint(&self, report: impl FnOnce() -> report::Report) {
+        if self.takes_checkpoints {
+            let (done, written) = std::sync::mpsc::channel();
+            let message = Message::Checkpoint(Box::new(report()), done);
+            self.messages.send(message).ok();
+            written.recv_timeout(CHECKPOINT_TIMEOUT).ok();
+        }
     }
 
     /// Hands the report to every exporter and waits for them.
@@ -135,6 +163,8 @@ fn work(
     begun: &std::sync::mpsc::Sender<anyhow::Result<()>>,
     inbox: mpsc::UnboundedReceiver<Message>,
 ) -> Delivered {
+    let mut checkpointed = outputs.clone();
+    checkpointed.retain(ExportTarget::takes_checkpoints);
     let opened = Waiter::new().and_then(|waiter| {
         let open = waiter.wait(async {
             let mut open = Vec::with_capacity(outputs.len());
@@ -148,7 +178,7 @@ fn work(
     match opened {
         Ok((waiter, open)) => {
             begun.send(Ok(())).ok();
-            waiter.wait(serve(open, inbox))
+            waiter.wait(serve(open, &checkpointed, inbox))
         }
         Err(error) => {
             begun.send(Err(error)).ok();
@@ -197,6 +227,7 @@ struct Open {
     exporter: Exporter,
     sinks: Arc<ExporterSink>,
     writes_whole_report: bool,
+    is_remote: bool,
     failure: Option<String>,
 }
 
@@ -208,6 +239,7 @@ impl Open {
             sink_kind: output.destination.kind().to_owned(),
             labels: Vec::new(),
         };
+        let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination);
         if !output.is_bundled {
             sinks = sinks.of_stranger(run_id);
@@ -226,53 +258,92 @@ impl Open {
             .with_context(|| format!("output {}", output.name))?;
         Ok(Self {
             writes_whole_report: output.plugin.info().name == "json",
+            is_remote,
             name: output.name,
             exporter,
             sinks,
             failure: None,
         })
     }
+
+    /// Hands over the report. The error has all failures of this output during the run.
+    async fn finish(mut self, reports: &Arc<Reports>) -> Result<(), String> {
+        let finished = self.exporter.finish(reports).await;
+        let last = finished.err().map(|error| error.to_string());
+        let refused = self.sinks.refused().map(str::to_owned);
+        let mut messages: Vec<String> = Vec::new();
+        for message in [self.failure, last, refused].into_iter().flatten() {
+            // An exporter that fails because of a refusal quotes it.
+            if !messages.iter().any(|known| known.contains(&message)) {
+                messages.push(message);
+            }
+        }
+        if messages.is_empty() {
+            Ok(())
+        } else {
+            Err(messages.join("; then "))
+        }
+    }
 }
 
-async fn serve(mut open: Vec<Open>, mut inbox: mpsc::UnboundedReceiver<Message>) -> Delivered {
+async fn serve(
+    mut open: Vec<Open>,
+    checkpointed: &[ExportTarget],
+    mut inbox: mpsc::UnboundedReceiver<Message>,
+) -> Delivered {
     let mut all = Intervals::default();
     let mut count = 0;
     while let Some(message) = inbox.recv().await {
         // Exporters that are slower than the run get several intervals at once.
         let mut batch = Vec::new();
         let mut next = Some(message);
-        let mut whole = None;
-        while let Some(message) = next {
-            let mut interval = match message {
-                Message::Interval(interval) => *interval,
-                Message::Finish(report, runs) => {
-                    whole = Some((report, runs));
-                    break;
-                }
-            };
+        while let Some(Message::Interval(mut interval)) =
+            next.take_if(|message| matches!(message, Message::Interval(_)))
+        {
             interval.index = count;
             count += 1;
-            batch.push(interval);
+            batch.push(*interval);
             next = inbox.try_recv().ok();
         }
-        for output in open.iter_mut().filter(|output| output.failure.is_none()) {
-            if !batch.is_empty()
-                && let Err(error) = output.exporter.intervals(&batch).await
-            {
-                output.failure = Some(error.to_string());
+        if !batch.is_empty() {
+            for output in open.iter_mut().filter(|output| output.failure.is_none()) {
+                let sent = output.exporter.intervals(&batch).await;
+                output.failure = sent.err().map(|error| error.to_string());
             }
         }
         batch.into_iter().for_each(|interval| all.push(interval));
-        if let Some((mut report, runs)) = whole {
-            if report.intervals.is_empty() {
-                report.intervals = all.into_all();
+        match next {
+            Some(Message::Checkpoint(mut report, _done)) => {
+                report.intervals = all.clone().into_all();
+                if let Err(error) = write_checkpoint(checkpointed, *report).await {
+                    // The final report reports the failure, if it persists.
+                    tracing::debug!("cannot save a provisional report: {error:#}");
+                }
             }
-            let reports = std::iter::once(*report).chain(runs);
-            return finish(open, reports.collect()).await;
+            Some(Message::Finish(mut report, runs)) => {
+                if report.intervals.is_empty() {
+                    report.intervals = all.into_all();
+                }
+                let reports = std::iter::once(*report).chain(runs);
+                return finish(open, reports.collect()).await;
+            }
+            Some(Message::Interval(_)) | None => {}
         }
     }
     // The run gave up before its end; there is nothing to write.
     Delivered::default()
+}
+
+/// Uses new instances of the exporters, because an instance finishes only once.
+async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> anyhow::Result<()> {
+    let run_id = report.run_id.clone();
+    let reports = Arc::new(Reports::new(vec![report])?);
+    let mut result = Ok(());
+    for output in outputs {
+        let finished = Open::begin(output.clone(), &run_id).await?.finish(&reports);
+        result = result.and(finished.await.map_err(anyhow::Error::msg));
+    }
+    result
 }
 
 async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
@@ -282,23 +353,25 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
             return Delivered::none(format!("the report cannot be written as JSON: {error}"));
         }
     };
+    // Files first, so that a server that hangs cannot keep the report from them.
+    let (remote, local): (Vec<Open>, Vec<Open>) =
+        open.into_iter().partition(|output| output.is_remote);
+    let grace = SHUTDOWN_GRACE / u32::try_from(remote.len().max(1)).unwrap_or(u32::MAX);
     let mut failures = Vec::new();
     let mut is_kept = false;
-    for mut output in open {
-        let finished = output.exporter.finish(&reports).await;
-        let last = finished.err().map(|error| error.to_string());
-        let refused = output.sinks.refused().map(str::to_owned);
-        let mut messages: Vec<String> = Vec::new();
-        for message in [output.failure, last, refused].into_iter().flatten() {
-            // An exporter that fails because of a refusal quotes it.
-            if !messages.iter().any(|known| known.contains(&message)) {
-                messages.push(message);
-            }
-        }
-        if messages.is_empty() {
-            is_kept |= output.writes_whole_report;
+    for output in local.into_iter().chain(remote) {
+        let (name, writes_whole_report) = (output.name.clone(), output.writes_whole_report);
+        let finished = if output.is_remote {
+            let finished = shutdown::with_grace(grace, output.finish(&reports)).await;
+            finished.unwrap_or_else(|| {
+                Err("no response in time after the run was interrupted".to_owned())
+            })
         } else {
-            failures.push((output.name, messages.join("; then ")));
+            output.finish(&reports).await
+        };
+        match finished {
+            Ok(()) => is_kept |= writes_whole_report,
+            Err(message) => failures.push((name, message)),
         }
     }
     let is_lost = !failures.is_empty() && !is_kept;

@@ -10,7 +10,7 @@ use super::Run;
 use crate::{
     output::{export::Exports, live::Live},
     process::exit::Exit,
-    servers::prometheus,
+    servers::prometheus::{self, Answers},
     terminal,
 };
 
@@ -23,6 +23,27 @@ pub struct Finished {
 }
 
 impl Run {
+    /// Saves the measured data to the output files before a wait that a SIGKILL may cut short. The result in these files is
+    /// `incomplete` until the final report replaces them.
+    pub fn checkpoint(&self, report: &Report, pending: &str) {
+        self.exports.checkpoint(|| {
+            let mut report = report.clone();
+            prometheus::add_answers_and_judge(
+                &mut report,
+                &self.job.thresholds,
+                Answers::default(),
+            );
+            let circumstances = Circumstances {
+                missing: Some(format!(
+                    "this report was saved before {pending}, and the run has not replaced it"
+                )),
+                ..Circumstances::default()
+            };
+            answer::give(&mut report, &circumstances);
+            report
+        });
+    }
+
     /// Judges and delivers the report. Prometheus is asked about the time from `begin` to `end`.
     #[must_use]
     pub fn finish(
@@ -33,6 +54,10 @@ impl Run {
         stop: &Stop,
         live: &Live,
     ) -> Finished {
+        let prometheus = self.job.prometheus.as_ref();
+        if prometheus.is_some_and(|source| !source.queries.queries.is_empty()) {
+            self.checkpoint(&report, "the Prometheus queries");
+        }
         let answers = self.job.prometheus.map_or_else(Default::default, |source| {
             source.about_run(begin, end, stop, |text| live.say(text))
         });

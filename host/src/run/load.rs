@@ -65,6 +65,7 @@ pub fn run_load_with(
         environment = member.environment;
         run_id = Some(member.run_id);
     }
+    let setup = signals::Setup::start();
     let gate = gate(&job, specs, ready.is_some())?;
     let mut run = Run::begin(job, run_id, &live)?;
     // A thousand runners of a group would all ask the server the same.
@@ -86,6 +87,7 @@ pub fn run_load_with(
     if let Some(observer) = &mut observer {
         observer.ready();
     }
+    drop(setup);
     let agreed = ready.as_mut().map(|ready| ready()).transpose()?;
     if agreed.is_some() && connected.elapsed() > STALE {
         load = connect(&run, specs, &gate, stop)?;

@@ -9,6 +9,7 @@ use std::{
         LazyLock, Once,
         atomic::{AtomicBool, Ordering},
     },
+    time::Duration,
 };
 
 use kperf_load::Stop;
@@ -17,15 +18,36 @@ use parking_lot::Mutex;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
 use crate::{
-    process::{exit::Exit, waiter::Waiter},
+    process::{exit::Exit, shutdown, waiter::Waiter},
     terminal::{self, say},
 };
 
 /// The run that a signal stops. Of several runs one after the other, the current one.
 static RUN: Mutex<Option<Stop>> = Mutex::new(None);
-static ASKED: AtomicBool = AtomicBool::new(false);
+static IS_IN_SETUP: AtomicBool = AtomicBool::new(false);
 /// The run whose objects are being deleted.
 static CLEANED: Mutex<Option<String>> = Mutex::new(None);
+
+/// How long the setup of a run may take to stop by itself after a signal.
+const SETUP_GRACE: Duration = Duration::from_secs(3);
+
+/// Lives until a run starts to measure or to change the cluster. Until then there is nothing to save or to clean up, so a
+/// signal ends the process even if the setup is waiting for a server or a credential plugin.
+#[derive(Debug)]
+pub struct Setup(());
+
+impl Setup {
+    pub fn start() -> Self {
+        IS_IN_SETUP.store(true, Ordering::Relaxed);
+        Self(())
+    }
+}
+
+impl Drop for Setup {
+    fn drop(&mut self) {
+        IS_IN_SETUP.store(false, Ordering::Relaxed);
+    }
+}
 
 /// Lives as long as a clean-up. A signal that ends the process meanwhile says that objects may be left.
 #[derive(Debug)]
@@ -56,7 +78,7 @@ pub fn install(stop: &Stop) {
     static LISTENS: Once = Once::new();
     *RUN.lock() = Some(stop.clone());
     // A signal stops all further runs, too.
-    if is_asked() {
+    if shutdown::is_requested() {
         stop.stop();
     }
     LISTENS.call_once(|| {
@@ -66,10 +88,6 @@ pub fn install(stop: &Stop) {
             .spawn(listen)
             .ok();
     });
-}
-
-pub fn is_asked() -> bool {
-    ASKED.load(Ordering::Relaxed)
 }
 
 fn listen() {
@@ -83,8 +101,9 @@ fn listen() {
         };
         let run = || RUN.lock().clone().unwrap_or_default();
         signals.next().await;
-        ASKED.store(true, Ordering::Relaxed);
+        shutdown::request();
         run().stop();
+        tokio::spawn(exit_if_setup_hangs());
         say("stopping: waiting for what is in flight; once more to give it up, results are kept");
         signals.next().await;
         run().abort();
@@ -96,9 +115,23 @@ fn listen() {
                 kperf_text::flag("--run", run)
             ));
         }
-        terminal::full_screen::leave();
-        std::process::exit(i32::from(Exit::Interrupted as u8));
+        exit();
     });
+}
+
+async fn exit_if_setup_hangs() {
+    loop {
+        tokio::time::sleep(SETUP_GRACE).await;
+        if IS_IN_SETUP.load(Ordering::Relaxed) {
+            say("interrupted before the run started; nothing was measured");
+            exit();
+        }
+    }
+}
+
+fn exit() {
+    terminal::full_screen::leave();
+    std::process::exit(i32::from(Exit::Interrupted as u8));
 }
 
 /// Returns at the next Ctrl-C or SIGTERM, or when the terminal is closed.
@@ -163,8 +196,6 @@ static IS_HANGUP_IGNORED: LazyLock<bool> = LazyLock::new(|| {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use nix::sys::signal::{Signal, raise};
 
     use super::*;

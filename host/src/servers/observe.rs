@@ -11,7 +11,7 @@ use kperf_load::{Stop, plan::Target};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
 use super::ServerMetrics;
-use crate::process::waiter::Waiter;
+use crate::process::{shutdown, waiter::Waiter};
 
 /// Servers count a request when its handler returns, which may be after the client has its answer.
 const SETTLE: Duration = Duration::from_millis(100);
@@ -238,7 +238,9 @@ async fn watch(
             },
             () = tick => {
                 due = next.unwrap_or(due);
-                let look = scraper.scrape().await;
+                let Some(look) = shutdown::with_grace(Duration::ZERO, scraper.scrape()).await else {
+                    continue;
+                };
                 let changes = Changes::up_to(&mut last, look);
                 if changes.instances.is_empty() {
                     // No instance answered, so the interval goes on.
@@ -266,7 +268,12 @@ async fn watch(
         Some(limit) => scraper.with_deadline(limit),
         None => scraper,
     };
-    observed.after = scraper.scrape().await;
+    // Longer than the scraper's own deadline, which keeps the instances that have responded.
+    let scrape = shutdown::with_grace(IN_HASTE + Duration::from_secs(1), scraper.scrape());
+    let Some(after) = scrape.await else {
+        return;
+    };
+    observed.after = after;
     let rest = Changes::between(&last, &observed.after);
     if every.is_some() && !observed.points.is_empty() {
         let at = first.elapsed();

@@ -144,6 +144,9 @@ fn run<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, Clien
 
 /// Judges by the user's limits and those of the queries.
 pub fn add_answers_and_judge(whole: &mut Report, limits: &[ThresholdSpec], answers: Answers) {
+    if answers.is_interrupted && whole.ended == "completed" {
+        "interrupted".clone_into(&mut whole.ended);
+    }
     whole.metrics.extend(answers.metrics);
     whole.findings.extend(answers.findings);
     let reported = whole.metrics.len();

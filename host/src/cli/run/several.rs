@@ -12,8 +12,10 @@ use crate::{
     input::recognise::{FileKind, recognise},
     output::live::Live,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _},
-    run::signals,
+    process::{
+        exit::{Exit, Failed, OrExit as _},
+        shutdown,
+    },
 };
 
 /// Runs them one after another, each with result files of its own. A missed limit does not end them; the exit code is the worst
@@ -28,7 +30,8 @@ pub(super) fn run(runs: Vec<(String, RunArgs)>, live: &Live) -> Result<Exit, Fai
         live.say(&format!("{name}:"));
         let exit = super::run(args, Live::new(live.is_plain()))?;
         worst = worst.max(exit);
-        if signals::is_asked() || !matches!(exit, Exit::Success | Exit::Missed | Exit::Output) {
+        if shutdown::is_requested() || !matches!(exit, Exit::Success | Exit::Missed | Exit::Output)
+        {
             break;
         }
     }

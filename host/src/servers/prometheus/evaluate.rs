@@ -5,10 +5,17 @@ use std::time::{Duration, SystemTime};
 use kperf_report as report;
 
 use super::{
-    client::{Client, ClientError, Series},
+    client::{Answer, Client, ClientError, Series},
     queries::{Aggregate, Empty, Queries, Query},
 };
 use kperf_results::threshold::ThresholdSpec;
+
+use crate::process::shutdown;
+
+/// How long the queries may go on after a signal.
+const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
+/// For a trivial query, which tells an unreachable Prometheus from an expensive query.
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Most reported series of a query. Limits are judged on all series.
 const MAX_SERIES: usize = 100;
@@ -48,6 +55,8 @@ pub struct Answers {
     pub findings: Vec<report::Finding>,
     /// Errors of queries without an answer.
     pub failures: Vec<ClientError>,
+    /// True if a signal cancelled queries.
+    pub is_interrupted: bool,
 }
 
 impl Answers {
@@ -72,6 +81,47 @@ impl Answers {
             &format!("prometheus/{code}"),
             message,
         ));
+    }
+
+    fn add_response(&mut self, query: &Query, response: Result<Answer, ClientError>) {
+        match response {
+            Ok(answer) => {
+                for warning in answer.warnings {
+                    let message = format!("query {}: {warning}", query.name);
+                    self.add_finding("warning", "warning", message);
+                }
+                let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
+                let series = answer
+                    .series
+                    .into_iter()
+                    .filter_map(|series| Some((aggregate.of(&series)?, series.labels)))
+                    .map(|(value, labels)| (labels, value))
+                    .collect();
+                self.add(query, series);
+            }
+            Err(error) => {
+                self.fail(error);
+                // A limit without an answer is missed.
+                self.add_limits(query);
+            }
+        }
+    }
+
+    /// Records queries that have no result. Their thresholds stay, and fail.
+    fn skip(&mut self, queries: &[Query], is_interrupted: bool) {
+        self.is_interrupted = is_interrupted;
+        let reason = if is_interrupted {
+            "the run was interrupted"
+        } else {
+            "Prometheus is unreachable"
+        };
+        let names: Vec<&str> = queries.iter().map(|query| query.name.as_str()).collect();
+        let message = format!(
+            "queries skipped because {reason}: {}; `kperf-host audit` can send them later",
+            names.join(", ")
+        );
+        self.add_finding("error", "failed", message);
+        queries.iter().for_each(|query| self.add_limits(query));
     }
 
     fn add(&mut self, query: &Query, mut series: Vec<(Vec<(String, String)>, f64)>) {
@@ -155,40 +205,46 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
             ),
         );
     }
-    for query in &queries.queries {
-        let expression = queries.expression(query, window);
-        let answer = match query.aggregate {
-            None => client.instant(&query.name, &expression, window.end).await,
-            Some(_) => {
-                let step = query.step.unwrap_or(queries.scrape_interval);
-                let step = step.max(window.length() / MAX_POINTS);
-                let window = (window.start, window.end);
-                client.range(&query.name, &expression, window, step).await
-            }
-        };
-        match answer {
-            Ok(answer) => {
-                for warning in answer.warnings {
-                    let message = format!("query {}: {warning}", query.name);
-                    answers.add_finding("warning", "warning", message);
-                }
-                let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
-                let series = answer
-                    .series
-                    .into_iter()
-                    .filter_map(|series| Some((aggregate.of(&series)?, series.labels)))
-                    .map(|(value, labels)| (labels, value))
-                    .collect();
-                answers.add(query, series);
-            }
-            Err(error) => {
-                answers.fail(error);
-                // A limit without an answer is missed.
-                answers.add_limits(query);
+    let mut pending = queries.queries.as_slice();
+    let send_all = async {
+        while let [query, rest @ ..] = pending {
+            let answer = send(client, queries, query, window).await;
+            let is_unreachable = answer.as_ref().is_err_and(ClientError::is_unreachable);
+            answers.add_response(query, answer);
+            pending = rest;
+            if is_unreachable && !pending.is_empty() && !is_reachable(client).await {
+                break;
             }
         }
+    };
+    let is_interrupted = shutdown::with_grace(SHUTDOWN_GRACE, send_all)
+        .await
+        .is_none();
+    if !pending.is_empty() {
+        answers.skip(pending, is_interrupted);
     }
     answers
+}
+
+async fn send(
+    client: &Client,
+    queries: &Queries,
+    query: &Query,
+    window: &Window,
+) -> Result<Answer, ClientError> {
+    let expression = queries.expression(query, window);
+    if query.aggregate.is_none() {
+        return client.instant(&query.name, &expression, window.end).await;
+    }
+    let step = query.step.unwrap_or(queries.scrape_interval);
+    let step = step.max(window.length() / MAX_POINTS);
+    let window = (window.start, window.end);
+    client.range(&query.name, &expression, window, step).await
+}
+
+async fn is_reachable(client: &Client) -> bool {
+    let probe = tokio::time::timeout(PROBE_TIMEOUT, client.now("vector(1)")).await;
+    probe.is_ok_and(|response| !response.is_err_and(|error| error.is_unreachable()))
 }
 
 impl Aggregate {

@@ -1,0 +1,31 @@
+//! Whether a signal has asked the process to shut down, and deadlines that start with that signal.
+//!
+//! A pod or a cancelled CI job gets SIGKILL 30 s after SIGTERM. The grace periods of all waits after a load must add up to
+//! less than that.
+
+use std::{sync::LazyLock, time::Duration};
+
+use kperf_load::Stop;
+
+static SHUTDOWN: LazyLock<Stop> = LazyLock::new(Stop::new);
+
+pub fn request() {
+    SHUTDOWN.stop();
+}
+
+pub fn is_requested() -> bool {
+    SHUTDOWN.is_stopped()
+}
+
+/// Runs `work`, but cancels it `grace` after a shutdown was requested, or after its start if that is later.
+pub async fn with_grace<T>(grace: Duration, work: impl Future<Output = T>) -> Option<T> {
+    let deadline = async {
+        SHUTDOWN.stopped().await;
+        tokio::time::sleep(grace).await;
+    };
+    tokio::select! {
+        biased;
+        done = work => Some(done),
+        () = deadline => None,
+    }
+}
