@@ -17,6 +17,7 @@ use crate::{
     plugins::{Plugins, files::Files},
     process::exit::{Exit, Failed, OrExit as _},
     run::job::{self, read_profile},
+    runner_group::{GroupOptions, prepare},
     servers::prometheus::Queries,
     terminal,
 };
@@ -79,6 +80,13 @@ fn runner_group(
 ) -> Result<String, Failed> {
     let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
     live.warn(&group.warnings);
+    // Flags of `rg run` may add the image and grants; `check` warns about missing grants.
+    let options = GroupOptions {
+        image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),
+        is_simulator: true,
+        ..GroupOptions::default()
+    };
+    prepare(group.clone(), "group", options, plugins)?.in_namespace("default")?;
     // Runners have none of this machine's files.
     group.profile.files = Some(Files::none());
     check(&group.profile, plugins, live)?;
