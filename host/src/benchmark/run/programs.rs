@@ -1,9 +1,12 @@
 //! Programs of the user's machine that a benchmark's files name, such as hooks. Only programs run that the user has
 //! allowed by name.
 
+mod watchdog;
+
 use std::{
     fs::File,
     io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    path::Path,
     process::Stdio,
     time::Duration,
 };
@@ -23,6 +26,7 @@ use parking_lot::Mutex;
 use tempfile::NamedTempFile;
 use tokio::process::{Child, Command};
 
+use self::watchdog::Watchdog;
 use crate::benchmark::host::interrupted;
 
 /// The end of a program's output is kept.
@@ -40,6 +44,7 @@ pub(in crate::benchmark) struct Programs {
     stop: Stop,
     /// Each program leads a process group, in which it may leave processes behind.
     groups: Mutex<Vec<Pid>>,
+    watchdog: Mutex<Option<Watchdog>>,
 }
 
 impl Programs {
@@ -55,7 +60,17 @@ impl Programs {
             file.write_all(as_kubeconfig(config)?.as_bytes())?;
             Some(file)
         };
+        let watchdog = kubeconfig.as_ref().and_then(|file| {
+            Watchdog::start(file.path())
+                .inspect_err(|error| {
+                    tracing::warn!(
+                        "cannot start /bin/sh ({error}): programs of --allow will keep running if kperf-host is killed"
+                    );
+                })
+                .ok()
+        });
         Ok(Self {
+            watchdog: Mutex::new(watchdog),
             allowed,
             kubeconfig,
             stop,
@@ -63,34 +78,40 @@ impl Programs {
         })
     }
 
-    /// With `expand`, variables of the environment are filled in.
-    pub(super) fn start(&self, command: &[String], expand: bool) -> Result<Program, Failure> {
-        let filled_in = |word: &String| {
-            let value = |name: &str| Some(std::env::var(name).unwrap_or_default());
-            shellexpand::env_with_context_no_errors(word, value).into_owned()
-        };
-        let command: Vec<String> = if expand {
-            command.iter().map(filled_in).collect()
-        } else {
-            command.to_vec()
-        };
-        let [name, arguments @ ..] = command.as_slice() else {
+    /// Returns the name of the program and its kubeconfig, if the user has allowed the program.
+    fn authorize<'a>(&self, command: &'a [String]) -> Result<(&'a str, &Path), Failure> {
+        let Some(name) = command.first() else {
             return Err(failure("invalid", "the command is empty"));
         };
-        let Some(kubeconfig) = self
-            .kubeconfig
-            .as_ref()
-            .filter(|_| self.allowed.contains(name))
-        else {
-            let allow = kperf_text::flag("--allow", name);
-            let message = format!("`{name}` may not be run; to allow it, add {allow}");
-            return Err(failure("denied", message));
-        };
+        match &self.kubeconfig {
+            Some(kubeconfig) if self.allowed.contains(name) => Ok((name, kubeconfig.path())),
+            _ => {
+                let allow = kperf_text::flag("--allow", name);
+                let message = format!("`{name}` may not be run; to allow it, add {allow}");
+                Err(failure("denied", message))
+            }
+        }
+    }
+
+    pub(super) fn validate(&self, command: &[String], expand: bool) -> Result<(), Failure> {
+        let command = expanded(command, expand);
+        let (name, _) = self.authorize(&command)?;
+        if is_installed(name) {
+            return Ok(());
+        }
+        let message = format!("the program `{name}` was not found; check its path");
+        Err(failure("not-found", message))
+    }
+
+    /// With `expand`, variables of the environment are filled in.
+    pub(super) fn start(&self, command: &[String], expand: bool) -> Result<Program, Failure> {
+        let command = expanded(command, expand);
+        let (name, kubeconfig) = self.authorize(&command)?;
         let start = || {
             let output = tempfile::tempfile()?;
             let child = Command::new(name)
-                .args(arguments)
-                .env("KUBECONFIG", kubeconfig.path())
+                .args(command.iter().skip(1))
+                .env("KUBECONFIG", kubeconfig)
                 .stdin(Stdio::null())
                 .stdout(output.try_clone()?)
                 .stderr(output.try_clone()?)
@@ -108,6 +129,11 @@ impl Programs {
         let group = child.id().and_then(|id| i32::try_from(id).ok());
         let group = group.map(Pid::from_raw);
         self.groups.lock().extend(group);
+        if let Some((watchdog, group)) = self.watchdog.lock().as_ref().zip(group)
+            && let Err(error) = watchdog.watch(group)
+        {
+            tracing::warn!("`{name}` will keep running if kperf-host is killed: {error}");
+        }
         Ok(Program {
             child,
             group,
@@ -119,7 +145,31 @@ impl Programs {
     pub(in crate::benchmark) async fn end(&self) {
         let groups = std::mem::take(&mut *self.groups.lock());
         end(&groups).await;
+        // No program can start any more, so a watchdog has nothing left to do.
+        *self.watchdog.lock() = None;
     }
+}
+
+/// Looks for a program as `execvp` does.
+fn is_installed(name: &str) -> bool {
+    if name.contains('/') {
+        return Path::new(name).is_file();
+    }
+    // Without PATH, the C library has a default that only an attempt can try.
+    std::env::var_os("PATH").is_none_or(|path| {
+        std::env::split_paths(&path).any(|directory| directory.join(name).is_file())
+    })
+}
+
+fn expanded(command: &[String], expand: bool) -> Vec<String> {
+    if !expand {
+        return command.to_vec();
+    }
+    let value = |name: &str| Some(std::env::var(name).unwrap_or_default());
+    command
+        .iter()
+        .map(|word| shellexpand::env_with_context_no_errors(word, value).into_owned())
+        .collect()
 }
 
 /// Sends TERM, and KILL to groups that are still there after a while.

@@ -1,0 +1,58 @@
+//! Ends the programs of a run, and deletes their kubeconfig, if this process is killed.
+//!
+//! `PR_SET_PDEATHSIG` would reach only direct children, and only on Linux. So a shell waits for the end of a pipe, which the
+//! kernel closes when this process dies.
+
+use std::{
+    io::{self, Write as _},
+    os::unix::process::CommandExt as _,
+    path::Path,
+    process::{Child, Command, Stdio},
+};
+
+use nix::unistd::Pid;
+
+use super::GRACE;
+
+/// Reads process group ids until its input ends. `$1` is the kubeconfig, `$2` the seconds between TERM and KILL.
+const SCRIPT: &str = r#"
+trap '' HUP INT TERM
+groups=
+while read -r group; do groups="$groups -$group"; done
+rm -f -- "$1"
+[ -n "$groups" ] || exit
+kill -s TERM -- $groups
+sleep "$2"
+kill -s KILL -- $groups
+"#;
+
+pub(super) struct Watchdog(Child);
+
+impl Watchdog {
+    pub(super) fn start(kubeconfig: &Path) -> io::Result<Self> {
+        Command::new("/bin/sh")
+            .args(["-c", SCRIPT, "kperf-host-watchdog"])
+            .arg(kubeconfig)
+            .arg(GRACE.as_secs().to_string())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            // Survives a signal to the process group of the run.
+            .process_group(0)
+            .spawn()
+            .map(Self)
+    }
+
+    pub(super) fn watch(&self, group: Pid) -> io::Result<()> {
+        let mut pipe = self.0.stdin.as_ref().ok_or(io::ErrorKind::BrokenPipe)?;
+        pipe.write_all(format!("{group}\n").as_bytes())
+    }
+}
+
+impl Drop for Watchdog {
+    /// The run has ended its programs itself, and their ids may be in use again.
+    fn drop(&mut self) {
+        self.0.kill().ok();
+        self.0.wait().ok();
+    }
+}
