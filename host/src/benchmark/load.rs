@@ -90,6 +90,19 @@ struct Wanted {
 
 #[async_trait]
 impl LoadHost for Host {
+    async fn validate(&self, name: String, profile: String, runners: u32) -> Result<(), Failure> {
+        let wanted = self.wanted(name, profile, runners.max(1))?;
+        let (specs, config) = self.loads.prepare(&wanted)?;
+        let senders = self
+            .benchmark
+            .runners
+            .as_ref()
+            .map_or_else(|| Senders::in_process(&specs, &config), Senders::in_group);
+        // Limits of its own, so that neither running loads count nor this one.
+        LoadLimits::default().take(&wanted.name, wanted.runners, senders)?;
+        Ok(())
+    }
+
     async fn load(
         &self,
         name: String,
@@ -139,11 +152,7 @@ impl Host {
     async fn start_thread(&self, wanted: &Wanted) -> Result<Box<dyn LoadHandle>, Failure> {
         let loads = &self.loads;
         let (specs, config) = loads.prepare(wanted)?;
-        let clients = specs.iter().map(|spec| spec.plan.clients).max();
-        let senders = Senders::Own {
-            conns: config.conns,
-            clients: clients.unwrap_or(0),
-        };
+        let senders = Senders::in_process(&specs, &config);
         let taken = loads.limits.take(&wanted.name, wanted.runners, senders)?;
         self.reported
             .load(LoadUse::new(&wanted.text, wanted.runners));

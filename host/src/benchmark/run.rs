@@ -26,6 +26,10 @@ impl RunHost for Host {
         Ok(Box::new(self.programs.start(&command, expand)?))
     }
 
+    async fn validate_command(&self, command: Vec<String>, expand: bool) -> Result<(), Failure> {
+        self.programs.validate(&command, expand)
+    }
+
     async fn now_ns(&self) -> u64 {
         u64::try_from(self.epoch.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }

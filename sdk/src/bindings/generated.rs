@@ -178,7 +178,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]bulk"]
             fn drop(_: i32, );
@@ -226,7 +226,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]webhook"]
             fn drop(_: i32, );
@@ -303,7 +303,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]call"]
             fn drop(_: i32, );
@@ -360,7 +360,7 @@ pub mod kperf {
           }
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "create-namespace"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -447,7 +447,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "delete-namespace"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -546,7 +546,7 @@ pub mod kperf {
           }
           let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "wait-namespaces-gone"]
             fn wit_import3(_: *mut u8, _: usize, _: i64, _: *mut u8, );
@@ -637,7 +637,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "create"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -735,7 +735,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "apply"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -842,7 +842,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "get"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -952,7 +952,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "list"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1080,7 +1080,7 @@ pub mod kperf {
           let len7 = vec7.len();
           let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "patch"]
             fn wit_import9(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1183,7 +1183,7 @@ pub mod kperf {
           let len4 = vec4.len();
           let ptr5 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "delete"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1283,7 +1283,7 @@ pub mod kperf {
           let len6 = vec6.len();
           let ptr7 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
           unsafe extern "C" {
             #[link_name = "delete-all"]
             fn wit_import8(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -1366,7 +1366,7 @@ pub mod kperf {
             let len1 = vec1.len();
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[constructor]bulk"]
               fn wit_import2(_: *mut u8, _: usize, _: f64, _: i32, _: i32, _: i32, _: i32, ) -> i32;
@@ -1471,7 +1471,7 @@ pub mod kperf {
             }
             let ptr13 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.push"]
               fn wit_import14(_: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -1559,7 +1559,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 56+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]bulk.finish"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1711,7 +1711,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]webhook.start"]
               fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -1816,7 +1816,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.client-config"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -1852,7 +1852,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.delay"]
               fn wit_import0(_: i32, _: i64, );
@@ -1881,7 +1881,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]webhook.calls"]
               fn wit_import0(_: i32, ) -> i64;
@@ -1920,7 +1920,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms1, every_ms:every_ms1, } = times;
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]call.fetch"]
               fn wit_import3(_: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2034,7 +2034,7 @@ pub mod kperf {
             let CallTimes{ after_ms:after_ms5, every_ms:every_ms5, } = times;
             let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]call.exec"]
               fn wit_import7(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2124,7 +2124,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/cluster@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]call.next"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2390,7 +2390,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]tracker"]
             fn drop(_: i32, );
@@ -2538,7 +2538,7 @@ pub mod kperf {
             }
             let ptr20 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]tracker.start"]
               fn wit_import21(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -2629,7 +2629,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 40+2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.counts"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -2702,7 +2702,7 @@ pub mod kperf {
             let len0 = vec0.len();
             let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.wait"]
               fn wit_import2(_: i32, _: *mut u8, _: usize, _: i64, _: i64, _: *mut u8, );
@@ -2797,7 +2797,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 2*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.objects"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -2940,7 +2940,7 @@ pub mod kperf {
             let len7 = vec7.len();
             let ptr8 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-latency"]
               fn wit_import9(_: i32, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, );
@@ -3043,7 +3043,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.report-objects"]
               fn wit_import0(_: i32, );
@@ -3071,7 +3071,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/tracking@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]tracker.stop"]
               fn wit_import0(_: i32, );
@@ -3158,7 +3158,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]phase"]
             fn drop(_: i32, );
@@ -3171,6 +3171,101 @@ pub mod kperf {
         }
       }
       
+      #[allow(unused_unsafe, clippy::all)]
+      /// Validates a load as `phase.start` would, without sending a request. Call it before the benchmark changes the cluster,
+      /// and in a dry run, so that an invalid profile is rejected early. Failure codes: `invalid`, `denied`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// let profile = json!({ "version": 1, "specs": [{
+      ///     "rate": 100, "duration": 5,
+      ///     "requests": [{ "shares": 1, "staleList": { "version": "v1", "resource": "pods" } }],
+      /// }] });
+      /// load::validate("lists", &profile.to_string(), 1)
+      ///     .map_err(|failure| Failure::invalid_config("lists", failure.message))?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn validate(name: &str,profile: &str,runners: u32,) -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let vec0 = name;
+          let ptr0 = vec0.as_ptr().cast::<u8>();
+          let len0 = vec0.len();
+          let vec1 = profile;
+          let ptr1 = vec1.as_ptr().cast::<u8>();
+          let len1 = vec1.len();
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
+          unsafe extern "C" {
+            #[link_name = "validate"]
+            fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+          wit_import3(ptr0.cast_mut(), len0, ptr1.cast_mut(), len1, _rt::as_i32(&runners), ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result20 = match l4 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len7 = l6;
+                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len10 = l9;
+                let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base19 = l11;
+                let len19 = l12;
+                let mut result19 = _rt::Vec::with_capacity(len19);
+                for i in 0..len19 {
+                  let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e19 = {
+                    let l13 = *base.add(0).cast::<*mut u8>();
+                    let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len15 = l14;
+                    let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                    let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len18 = l17;
+                    let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes15),
+                      value: _rt::string_lift(bytes18),
+                    }
+                  };
+                  result19.push(e19);
+                }
+                _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes7),
+                  message: _rt::string_lift(bytes10),
+                  hints: result19,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result20
+        }
+      }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
         /// Starts a load. `profile` is a load profile as JSON; several specs run one after the other, on the connections
@@ -3208,7 +3303,7 @@ pub mod kperf {
             let len1 = vec1.len();
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]phase.start"]
               fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -3300,7 +3395,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]phase.ended-within"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -3391,7 +3486,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]phase.wait"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3505,7 +3600,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 64+4*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/load@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/load@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]phase.stop"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -3686,7 +3781,7 @@ pub mod kperf {
           }
           let ptr6 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.3")]
           unsafe extern "C" {
             #[link_name = "add-pool"]
             fn wit_import7(_: *mut u8, _: usize, _: i32, _: i32, _: i32, _: i32, _: *mut u8, _: usize, _: *mut u8, );
@@ -3772,7 +3867,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/nodes@0.1.3")]
           unsafe extern "C" {
             #[link_name = "delete-pool"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -3937,7 +4032,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]reading"]
             fn drop(_: i32, );
@@ -3999,7 +4094,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]probe"]
             fn drop(_: i32, );
@@ -4032,7 +4127,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]reading.start"]
               fn wit_import1(_: *mut u8, );
@@ -4124,7 +4219,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]reading.answered"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4258,7 +4353,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]reading.measures"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4400,7 +4495,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]probe.start"]
               fn wit_import1(_: i64, _: *mut u8, );
@@ -4487,7 +4582,7 @@ pub mod kperf {
           unsafe {
 
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]probe.pause"]
               fn wit_import0(_: i32, _: i32, );
@@ -4519,7 +4614,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 24]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/servers@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]probe.found"]
               fn wit_import1(_: i32, _: *mut u8, );
@@ -4592,7 +4687,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/prometheus@0.1.3")]
           unsafe extern "C" {
             #[link_name = "query"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4763,7 +4858,7 @@ pub mod kperf {
         unsafe fn drop(_handle: u32) {
           
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "[resource-drop]program"]
             fn drop(_: i32, );
@@ -4837,7 +4932,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "read-file"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -4908,6 +5003,103 @@ pub mod kperf {
           result22
         }
       }
+      #[allow(unused_unsafe, clippy::all)]
+      /// Checks that `program.start` may run the command and would find its program, without running it. Also works in a dry
+      /// run. Failure codes: `denied`, `not-found`, `invalid`.
+      ///
+      /// ```no_run
+      /// # use kperf_sdk::benchmark::prelude::*;
+      /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
+      /// run::validate_command(&["kubectl".into(), "version".into()], false)?;
+      /// # Ok(()) }
+      /// ```
+      #[allow(async_fn_in_trait)]
+      pub fn validate_command(command: &[_rt::String],expand: bool,) -> ::core::result::Result<(),Failure>{
+        unsafe {
+
+          #[cfg_attr(target_pointer_width="64", repr(align(8)))]
+          #[cfg_attr(target_pointer_width="32", repr(align(4)))]
+          struct RetArea([::core::mem::MaybeUninit::<u8>; 7*::core::mem::size_of::<*const u8>()]);
+          let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
+          let vec1 = command;
+          let len1 = vec1.len();
+          let layout1 = _rt::alloc::Layout::from_size_align(vec1.len() * (2*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>()).unwrap();
+          let (result1, _cleanup1) = wit_bindgen::rt::Cleanup::new(layout1);for (i, e) in vec1.into_iter().enumerate() {
+            let base = result1.add(i * (2*::core::mem::size_of::<*const u8>()));
+            {
+              let vec0 = e;
+              let ptr0 = vec0.as_ptr().cast::<u8>();
+              let len0 = vec0.len();
+              *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>() = len0;
+              *base.add(0).cast::<*mut u8>() = ptr0.cast_mut();
+            }
+          }
+          let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
+          #[cfg(target_arch = "wasm32")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
+          unsafe extern "C" {
+            #[link_name = "validate-command"]
+            fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
+          }
+
+          #[cfg(not(target_arch = "wasm32"))]
+          unsafe extern "C" fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, ) { unreachable!() }
+          wit_import3(result1, len1, match &expand { true => 1, false => 0 }, ptr2);
+          let l4 = i32::from(*ptr2.add(0).cast::<u8>());
+          let result20 = match l4 {
+            0 => {
+              let e = ();
+              Ok(e)
+            }
+            1 => {
+              let e = {
+                let l5 = *ptr2.add(::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l6 = *ptr2.add(2*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len7 = l6;
+                let bytes7 = _rt::Vec::from_raw_parts(l5.cast(), len7, len7);
+                let l8 = *ptr2.add(3*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l9 = *ptr2.add(4*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let len10 = l9;
+                let bytes10 = _rt::Vec::from_raw_parts(l8.cast(), len10, len10);
+                let l11 = *ptr2.add(5*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                let l12 = *ptr2.add(6*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                let base19 = l11;
+                let len19 = l12;
+                let mut result19 = _rt::Vec::with_capacity(len19);
+                for i in 0..len19 {
+                  let base = base19.add(i * (4*::core::mem::size_of::<*const u8>()));
+                  let e19 = {
+                    let l13 = *base.add(0).cast::<*mut u8>();
+                    let l14 = *base.add(::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len15 = l14;
+                    let bytes15 = _rt::Vec::from_raw_parts(l13.cast(), len15, len15);
+                    let l16 = *base.add(2*::core::mem::size_of::<*const u8>()).cast::<*mut u8>();
+                    let l17 = *base.add(3*::core::mem::size_of::<*const u8>()).cast::<usize>();
+                    let len18 = l17;
+                    let bytes18 = _rt::Vec::from_raw_parts(l16.cast(), len18, len18);
+
+                    super::super::super::kperf::core::vocabulary::Label{
+                      key: _rt::string_lift(bytes15),
+                      value: _rt::string_lift(bytes18),
+                    }
+                  };
+                  result19.push(e19);
+                }
+                _rt::cabi_dealloc(base19, len19 * (4*::core::mem::size_of::<*const u8>()), ::core::mem::size_of::<*const u8>());
+
+                super::super::super::kperf::core::vocabulary::Failure{
+                  code: _rt::string_lift(bytes7),
+                  message: _rt::string_lift(bytes10),
+                  hints: result19,
+                }
+              };
+              Err(e)
+            }
+            _ => _rt::invalid_enum_discriminant(),
+          };
+          result20
+        }
+      }
       impl Program {
         #[allow(unused_unsafe, clippy::all)]
         /// Starts the program in the user's folder and environment, with a `KUBECONFIG` for the cluster of the run. It ends with
@@ -4944,7 +5136,7 @@ pub mod kperf {
             }
             let ptr2 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[static]program.start"]
               fn wit_import3(_: *mut u8, _: usize, _: i32, _: *mut u8, );
@@ -5036,7 +5228,7 @@ pub mod kperf {
             let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
             let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
             #[cfg(target_arch = "wasm32")]
-            #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+            #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
             unsafe extern "C" {
               #[link_name = "[method]program.wait"]
               fn wit_import1(_: i32, _: i64, _: *mut u8, );
@@ -5128,7 +5320,7 @@ pub mod kperf {
         unsafe {
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "now-ns"]
             fn wit_import0() -> i64;
@@ -5160,7 +5352,7 @@ pub mod kperf {
           let mut ret_area = RetArea([::core::mem::MaybeUninit::uninit(); 7*::core::mem::size_of::<*const u8>()]);
           let ptr0 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "sleep"]
             fn wit_import1(_: i64, _: *mut u8, );
@@ -5245,7 +5437,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "progress"]
             fn wit_import1(_: *mut u8, _: usize, _: i64, _: i64, );
@@ -5273,7 +5465,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "describe"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5304,7 +5496,7 @@ pub mod kperf {
           let len1 = vec1.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "report-fact"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5355,7 +5547,7 @@ pub mod kperf {
           }
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "report-metric"]
             fn wit_import6(_: *mut u8, _: usize, _: f64, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5406,7 +5598,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "report-distribution"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5462,7 +5654,7 @@ pub mod kperf {
             },
           };let ptr4 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "judge"]
             fn wit_import5(_: *mut u8, _: usize, _: *mut u8, _: usize, _: i32, _: i32, _: *mut u8, );
@@ -5588,7 +5780,7 @@ pub mod kperf {
           let len0 = vec0.len();
           let ptr1 = ret_area.0.as_mut_ptr().cast::<u8>();
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "seconds"]
             fn wit_import2(_: *mut u8, _: usize, _: *mut u8, );
@@ -5622,7 +5814,7 @@ pub mod kperf {
           let len0 = vec0.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "conclude-from"]
             fn wit_import1(_: *mut u8, _: usize, );
@@ -5675,7 +5867,7 @@ pub mod kperf {
           let len5 = vec5.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "report-document"]
             fn wit_import6(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -5709,7 +5901,7 @@ pub mod kperf {
           let len2 = vec2.len();
 
           #[cfg(target_arch = "wasm32")]
-          #[link(wasm_import_module = "kperf:benchmark/run@0.1.2")]
+          #[link(wasm_import_module = "kperf:benchmark/run@0.1.3")]
           unsafe extern "C" {
             #[link_name = "report-finding"]
             fn wit_import3(_: *mut u8, _: usize, _: *mut u8, _: usize, _: *mut u8, _: usize, );
@@ -7047,29 +7239,29 @@ pub mod exports {
     }
     #[doc(hidden)]
     #[macro_export]
-    macro_rules! __export_kperf_benchmark_benchmark_0_1_2_cabi{
+    macro_rules! __export_kperf_benchmark_benchmark_0_1_3_cabi{
       ($ty:ident with_types_in $($path_to_types:tt)*) => (const _: () = {
 
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.2#wanted-grants")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.3#wanted-grants")]
         unsafe extern "C" fn export_wanted_grants() -> *mut u8 {
           unsafe { $($path_to_types)*::_export_wanted_grants_cabi::<$ty>() }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.2#wanted-grants")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.3#wanted-grants")]
         unsafe extern "C" fn _post_return_wanted_grants(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_wanted_grants::<$ty>(arg0) }
         }
-        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.2#run")]
+        #[unsafe(export_name = "kperf:benchmark/benchmark@0.1.3#run")]
         unsafe extern "C" fn export_run(arg0: *mut u8,arg1: usize,arg2: i64,arg3: i64,arg4: i32,arg5: *mut u8,arg6: usize,arg7: *mut u8,arg8: usize,) -> *mut u8 {
           unsafe { $($path_to_types)*::_export_run_cabi::<$ty>(arg0, arg1, arg2, arg3, arg4, arg5, arg6, arg7, arg8) }
         }
-        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.2#run")]
+        #[unsafe(export_name = "cabi_post_kperf:benchmark/benchmark@0.1.3#run")]
         unsafe extern "C" fn _post_return_run(arg0: *mut u8,) {
           unsafe { $($path_to_types)*::__post_return_run::<$ty>(arg0) }
         }
       };);
     }
     #[doc(hidden)]
-    pub use __export_kperf_benchmark_benchmark_0_1_2_cabi;
+    pub use __export_kperf_benchmark_benchmark_0_1_3_cabi;
 
     #[cfg_attr(target_pointer_width="64", repr(align(8)))]
     #[cfg_attr(target_pointer_width="32", repr(align(4)))]
@@ -9785,7 +9977,7 @@ macro_rules! __export_everything_impl {
   $($path_to_types_root)*::exports::kperf::workload::feedback::__export_kperf_workload_feedback_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::feedback);
   $($path_to_types_root)*::exports::kperf::workload::arrivals::__export_kperf_workload_arrivals_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::workload::arrivals);
   $($path_to_types_root)*::exports::kperf::report::exporter::__export_kperf_report_exporter_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::report::exporter);
-  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_2_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
+  $($path_to_types_root)*::exports::kperf::benchmark::benchmark::__export_kperf_benchmark_benchmark_0_1_3_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::benchmark::benchmark);
   $($path_to_types_root)*::exports::kperf::tool::tool::__export_kperf_tool_tool_0_1_0_cabi!($ty with_types_in $($path_to_types_root)*::exports::kperf::tool::tool);
   const _: () = {
 
@@ -9793,8 +9985,8 @@ macro_rules! __export_everything_impl {
     #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything:imports and exports")]
     #[doc(hidden)]
     #[allow(clippy::octal_escapes)]
-    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7783] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xe6;\x01A\x02\x01A3\x01\
+    pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 7873] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xc0<\x01A\x02\x01A3\x01\
 B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04cod\
 es\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07vers\
 ions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkperf\
@@ -9849,7 +10041,7 @@ espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01
 @\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
 5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
 elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.2\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+\x1dkperf:benchmark/cluster@0.1.3\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
 scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
 \0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
 \x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
@@ -9870,81 +10062,83 @@ j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x
 hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
 s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
 y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.2\x05\x0a\x01\
-B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.3\x05\x0a\x01\
+B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
 dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
 9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
 i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
 \x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
 \x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
 \x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
-thod]phase.stop\x01\x0c\x03\0\x1akperf:benchmark/load@0.1.2\x05\x0b\x01B\x0c\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06\
-labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\
-\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\
-\x1bkperf:benchmark/nodes@0.1.2\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failu\
-re\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-seco\
-ndsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08\
-resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01\
-p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\
-\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-\
-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\
-\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\
-\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\
-\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]readi\
-ng.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\
-\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\
-\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[met\
-hod]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.2\x05\x0d\x01B\x0b\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\
-\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\
-\x20kperf:benchmark/prometheus@0.1.2\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
-\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06output\
-s\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08meas\
-ured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04\
-sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06\
-second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06\
-expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\x01j\x01\x07\x01\
-\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method]program.wait\x01\
-\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\
-\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\
-\x19\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\
-\x04texts\x01\0\x04\0\x08describe\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\
-\x0breport-fact\x01\x1c\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\
-\x01\0\x04\0\x0dreport-metric\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09v\
-alues-ns\x1f\x01\0\x04\0\x13report-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01\
-j\x01#\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\
-\x01p\x0d\x01@\x01\x04parts\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\
-\0\x0dconclude-from\x01(\x01@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0f\
-report-document\x01)\x01@\x03\x08severitys\x04codes\x07messages\x01\0\x04\0\x0er\
-eport-finding\x01*\x03\0\x19kperf:benchmark/run@0.1.2\x05\x10\x01B\x12\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
-ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
-\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
-\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
-en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
-batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
-\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
-\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
-extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\
-\x11\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x12\x04\0\x0bplugin-inf\
-o\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/identity@0.\
-1.0\x05\x13\x02\x03\0\x0c\x08template\x02\x03\0\x0c\x05batch\x02\x03\0\x0c\x0cop\
-en-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\
-\x14\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x15\x04\0\x05batch\x03\0\x04\x02\
-\x03\x02\x01\x16\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\x01p\x03\
-\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\0\x0b\x01\
-h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13[method\
-]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06configs\0\x10\
-\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.0\x05\x17\x02\x03\0\
-\x0c\x08outcomes\x02\x03\0\x0e\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\x07f\
-ailure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\x19\
-\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07r\
-esults\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.0\
-\x05\x1a\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x19\
+thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.3\x05\x0b\x01\
+B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
+ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
+\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.3\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
+most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
+groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
+\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07meas\
+ure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longe\
+st-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01\
+j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01\
+p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.a\
+nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18\
+[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
+-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
+paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
+\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.3\x05\
+\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
+\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
+y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.3\x05\x0e\x02\x03\0\x09\x07rea\
+ding\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
+\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09e\
+xit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01\
+ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01\
+r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
+onse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\
+\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\
+\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method\
+]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-fi\
+le\x01\x16\x01j\0\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x17\x04\0\x10v\
+alidate-command\x01\x18\x01@\0\0w\x04\0\x06now-ns\x01\x19\x01@\x01\x02msw\0\x17\x04\
+\0\x05sleep\x01\x1a\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\
+\x01\x1b\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\x1c\x01@\x02\x04names\x05\
+values\x01\0\x04\0\x0breport-fact\x01\x1d\x01p\x03\x01@\x04\x04names\x05valueu\x04\
+units\x06labels\x1e\x01\0\x04\0\x0dreport-metric\x01\x1f\x01pw\x01@\x03\x04names\
+\x06labels\x1e\x09values-ns\x20\x01\0\x04\0\x13report-distribution\x01!\x01h\x05\
+\x01k\"\x01p\x0b\x01j\x01$\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since#\0%\x04\
+\0\x05judge\x01&\x01p\x0d\x01@\x01\x04parts\0'\x04\0\x07seconds\x01(\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01)\x01@\x03\x04names\x06labels\x1e\x04texts\
+\x01\0\x04\0\x0freport-document\x01*\x01@\x03\x08severitys\x04codes\x07messages\x01\
+\0\x04\0\x0ereport-finding\x01+\x03\0\x19kperf:benchmark/run@0.1.3\x05\x10\x01B\x12\
+\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
+iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
+ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
+ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
+\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
+\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
+\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
+template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
+rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
+ts@0.1.0\x05\x11\x02\x03\0\0\x0bplugin-info\x01B\x04\x02\x03\x02\x01\x12\x04\0\x0b\
+plugin-info\x03\0\0\x01@\0\0\x01\x04\0\x08describe\x01\x02\x04\0\x19kperf:core/i\
+dentity@0.1.0\x05\x13\x02\x03\0\x0c\x08template\x02\x03\0\x0c\x05batch\x02\x03\0\
+\x0c\x0copen-context\x01B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\
+\x02\x01\x14\x04\0\x08template\x03\0\x02\x02\x03\x02\x01\x15\x04\0\x05batch\x03\0\
+\x04\x02\x03\x02\x01\x16\x04\0\x0copen-context\x03\0\x06\x04\0\x06source\x03\x01\
+\x01p\x03\x01i\x08\x01r\x02\x09templates\x09\x08requests\x0a\x04\0\x06opened\x03\
+\0\x0b\x01h\x08\x01j\x01\x05\x01\x01\x01@\x02\x04self\x0d\x05limity\0\x0e\x04\0\x13\
+[method]source.next\x01\x0f\x01j\x01\x0c\x01\x01\x01@\x02\x07context\x07\x06conf\
+igs\0\x10\x04\0\x04open\x01\x11\x04\0\x1ekperf:workload/generator@0.1.0\x05\x17\x02\
+\x03\0\x0c\x08outcomes\x02\x03\0\x0e\x06source\x01B\x0a\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x18\x04\0\x08outcomes\x03\0\x02\x02\x03\x02\x01\
+\x19\x04\0\x06source\x03\0\x04\x01h\x05\x01j\0\x01\x01\x01@\x02\x08requests\x06\x07\
+results\x03\0\x07\x04\0\x07observe\x01\x08\x04\0\x1dkperf:workload/feedback@0.1.\
+0\x05\x1a\x01B\x09\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x19\
 \x04\0\x06source\x03\0\x02\x01h\x03\x01pw\x01j\x01\x05\x01\x01\x01@\x02\x08reque\
 sts\x04\x05limity\0\x06\x04\0\x08schedule\x01\x07\x04\0\x1dkperf:workload/arriva\
 ls@0.1.0\x05\x1b\x01B\x0f\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\
@@ -9958,7 +10152,7 @@ context\x06\x06configs\0\x07\x04\0\x05begin\x01\x08\x01@\x01\x05batchs\0\x07\x04
 -context\x03\0\x05\x01r\x02\x06passed\x7f\x07messages\x04\0\x07verdict\x03\0\x07\
 \x01ps\x01@\0\0\x09\x04\0\x0dwanted-grants\x01\x0a\x01j\x01\x08\x01\x01\x01@\x02\
 \x07context\x06\x06configs\0\x0b\x04\0\x03run\x01\x0c\x04\0\x1fkperf:benchmark/b\
-enchmark@0.1.2\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
+enchmark@0.1.3\x05\x1d\x01B\x1b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\
 \x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01ps\x01p\x03\x01r\x03\x07programs\x09\
 arguments\x04\x0benvironment\x05\x04\0\x07command\x03\0\x06\x01r\x03\x06number{\x08\
 protocols\x07purposes\x04\0\x04port\x03\0\x08\x01r\x02\x0bserver-hosts\x06labels\
@@ -9983,8 +10177,8 @@ pub use __export_everything_impl as export;
 #[unsafe(link_section = "component-type:wit-bindgen:0.61.1:kperf:sdk:everything-with-all-of-its-exports-removed:encoded world")]
 #[doc(hidden)]
 #[allow(clippy::octal_escapes)]
-pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6199] = *b"\
-\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\x96/\x01A\x02\x01A\x1f\
+pub static __WIT_BINDGEN_COMPONENT_TYPE: [u8; 6289] = *b"\
+\0asm\x0d\0\x01\0\0\x19\x16wit-component-encoding\x04\0\x07\xf0/\x01A\x02\x01A\x1f\
 \x01B\x07\x01r\x02\x03keys\x05values\x04\0\x05label\x03\0\0\x01p\x01\x01r\x03\x04\
 codes\x07messages\x05hints\x02\x04\0\x07failure\x03\0\x03\x01r\x04\x04names\x07v\
 ersions\x07summarys\x0dconfig-schemas\x04\0\x0bplugin-info\x03\0\x05\x03\0\x1bkp\
@@ -10039,7 +10233,7 @@ espaces-gone\x014\x01j\x01s\x01\x01\x01@\x01\x08manifests\05\x04\0\x06create\x01
 @\x06\x02of\x05\x09namespaces\x04names\x0apatch-types\x0bsubresources\x04bodys\0\
 5\x04\0\x05patch\x01:\x01@\x03\x02of\x05\x09namespaces\x04names\0\x1f\x04\0\x06d\
 elete\x01;\x01@\x02\x02of\x05\x06within\x07\0\x1f\x04\0\x0adelete-all\x01<\x03\0\
-\x1dkperf:benchmark/cluster@0.1.2\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
+\x1dkperf:benchmark/cluster@0.1.3\x05\x07\x02\x03\0\x05\x04kind\x02\x03\0\x05\x05\
 scope\x01B2\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
 \0\x05label\x03\0\x02\x02\x03\x02\x01\x08\x04\0\x04kind\x03\0\x04\x02\x03\x02\x01\
 \x09\x04\0\x05scope\x03\0\x06\x01r\x03\x04paths\x02ops\x05values\x04\0\x05check\x03\
@@ -10060,69 +10254,71 @@ j\x01\x1e\x01\x01\x01@\x01\x07options\x10\0\x1f\x04\0\x15[static]tracker.start\x
 hod]tracker.objects\x01&\x01p\x03\x01j\x01\x1d\x01\x01\x01@\x06\x04self!\x04name\
 s\x06labels'\x04froms\x02tos\x05clocks\0(\x04\0\x1e[method]tracker.report-latenc\
 y\x01)\x01@\x01\x04self!\x01\0\x04\0\x1e[method]tracker.report-objects\x01*\x04\0\
-\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.2\x05\x0a\x01\
-B\x11\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
+\x14[method]tracker.stop\x01*\x03\0\x1ekperf:benchmark/tracking@0.1.3\x05\x0a\x01\
+B\x14\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x01r\x09\x04sentw\x09succeede\
 dw\x06failedw\x09length-nsw\x0dachieved-rateu\x0fresponse-p50-nsw\x0fresponse-p9\
 9-nsw\x05endeds\x06reasons\x04\0\x07outcome\x03\0\x02\x04\0\x05phase\x03\x01\x01\
 i\x04\x01j\x01\x05\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\0\x06\x04\0\
 \x13[static]phase.start\x01\x07\x01h\x04\x01j\x01\x7f\x01\x01\x01@\x02\x04self\x08\
 \x0atimeout-msw\0\x09\x04\0\x1a[method]phase.ended-within\x01\x0a\x01j\x01\x03\x01\
 \x01\x01@\x01\x04self\x08\0\x0b\x04\0\x12[method]phase.wait\x01\x0c\x04\0\x12[me\
-thod]phase.stop\x01\x0c\x03\0\x1akperf:benchmark/load@0.1.2\x05\x0b\x01B\x0c\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08max-podsy\x06\
-labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\0\x07\x04\
-\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\x09\x03\0\
-\x1bkperf:benchmark/nodes@0.1.2\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\x07failu\
-re\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-most-seco\
-ndsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05groups\x08\
-resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\0\x07\x01\
-p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07measure\x03\0\x0a\
-\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longest-not-ready-\
-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01j\x01\x10\x01\
-\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01p\x08\x01j\x01\
-\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.answered\x01\x16\
-\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18[method]readi\
-ng.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every-msw\0\x1b\x04\
-\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06paused\x7f\x01\
-\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\x04\0\x13[met\
-hod]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.2\x05\x0d\x01B\x0b\x02\
-\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\
-\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\0\x05\x01p\x06\
-\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05query\x01\x09\x03\0\
-\x20kperf:benchmark/prometheus@0.1.2\x05\x0e\x02\x03\0\x09\x07reading\x01B:\x02\x03\
-\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\
-\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09exit-codez\x06output\
-s\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01ku\x01r\x03\x08meas\
-ured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01r\x06\x08begin-nsw\x04\
-sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresponse-p99-nsw\x04\0\x06\
-second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\x07command\x0e\x06\
-expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\x01j\x01\x07\x01\
-\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method]program.wait\x01\
-\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-file\x01\x16\x01@\0\
-\0w\x04\0\x06now-ns\x01\x17\x01j\0\x01\x01\x01@\x01\x02msw\0\x18\x04\0\x05sleep\x01\
-\x19\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\x01\x1a\x01@\x01\
-\x04texts\x01\0\x04\0\x08describe\x01\x1b\x01@\x02\x04names\x05values\x01\0\x04\0\
-\x0breport-fact\x01\x1c\x01p\x03\x01@\x04\x04names\x05valueu\x04units\x06labels\x1d\
-\x01\0\x04\0\x0dreport-metric\x01\x1e\x01pw\x01@\x03\x04names\x06labels\x1d\x09v\
-alues-ns\x1f\x01\0\x04\0\x13report-distribution\x01\x20\x01h\x05\x01k!\x01p\x0b\x01\
-j\x01#\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since\"\0$\x04\0\x05judge\x01%\
-\x01p\x0d\x01@\x01\x04parts\0&\x04\0\x07seconds\x01'\x01@\x01\x04parts\x01\0\x04\
-\0\x0dconclude-from\x01(\x01@\x03\x04names\x06labels\x1d\x04texts\x01\0\x04\0\x0f\
-report-document\x01)\x01@\x03\x08severitys\x04codes\x07messages\x01\0\x04\0\x0er\
-eport-finding\x01*\x03\0\x19kperf:benchmark/run@0.1.2\x05\x10\x01B\x12\x02\x03\x02\
-\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06seriess\x06meth\
-ods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05hints\x02\x04\
-\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04text\x03\x04\0\
-\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\x08path-l\
-en\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\x04\0\x05\
-batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\x06labels\
-\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08template\x0a\
-\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05arena\x03\x05\
-extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/requests@0.1.0\x05\
-\x11\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\x0b0\x01\0\
-*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\x0cproce\
-ssed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
+thod]phase.stop\x01\x0c\x01j\0\x01\x01\x01@\x03\x04names\x07profiles\x07runnersy\
+\0\x0d\x04\0\x08validate\x01\x0e\x03\0\x1akperf:benchmark/load@0.1.3\x05\x0b\x01\
+B\x0c\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05\
+label\x03\0\x02\x01p\x03\x01r\x06\x04names\x05nodesy\x03cpuy\x0amemory-giby\x08m\
+ax-podsy\x06labels\x04\x04\0\x04pool\x03\0\x05\x01j\0\x01\x01\x01@\x01\x04pool\x06\
+\0\x07\x04\0\x08add-pool\x01\x08\x01@\x01\x04names\0\x07\x04\0\x0bdelete-pool\x01\
+\x09\x03\0\x1bkperf:benchmark/nodes@0.1.3\x05\x0c\x01B&\x02\x03\x02\x01\x03\x04\0\
+\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\x02\x01r\x02\x0fat-\
+most-secondsu\x05countw\x04\0\x06bucket\x03\0\x04\x01p\x05\x01r\x06\x04verbs\x05\
+groups\x08resources\x0bsubresources\x05scopes\x05times\x06\x04\0\x08answered\x03\
+\0\x07\x01p\x03\x01r\x04\x04names\x06labels\x09\x05valueu\x04units\x04\0\x07meas\
+ure\x03\0\x0a\x04\0\x07reading\x03\x01\x01r\x03\x05readyw\x09not-readyw\x14longe\
+st-not-ready-nsw\x04\0\x09readiness\x03\0\x0d\x04\0\x05probe\x03\x01\x01i\x0c\x01\
+j\x01\x10\x01\x01\x01@\0\0\x11\x04\0\x15[static]reading.start\x01\x12\x01h\x0c\x01\
+p\x08\x01j\x01\x14\x01\x01\x01@\x01\x04self\x13\0\x15\x04\0\x18[method]reading.a\
+nswered\x01\x16\x01p\x0b\x01j\x01\x17\x01\x01\x01@\x01\x04self\x13\0\x18\x04\0\x18\
+[method]reading.measures\x01\x19\x01i\x0f\x01j\x01\x1a\x01\x01\x01@\x01\x08every\
+-msw\0\x1b\x04\0\x13[static]probe.start\x01\x1c\x01h\x0f\x01@\x02\x04self\x1d\x06\
+paused\x7f\x01\0\x04\0\x13[method]probe.pause\x01\x1e\x01@\x01\x04self\x1d\0\x0e\
+\x04\0\x13[method]probe.found\x01\x1f\x03\0\x1dkperf:benchmark/servers@0.1.3\x05\
+\x0d\x01B\x0b\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\
+\0\x05label\x03\0\x02\x01p\x03\x01r\x02\x06labels\x04\x05valueu\x04\0\x06sample\x03\
+\0\x05\x01p\x06\x01j\x01\x07\x01\x01\x01@\x01\x0aexpressions\0\x08\x04\0\x05quer\
+y\x01\x09\x03\0\x20kperf:benchmark/prometheus@0.1.3\x05\x0e\x02\x03\0\x09\x07rea\
+ding\x01B<\x02\x03\x02\x01\x03\x04\0\x07failure\x03\0\0\x02\x03\x02\x01\x01\x04\0\
+\x05label\x03\0\x02\x02\x03\x02\x01\x0f\x04\0\x07reading\x03\0\x04\x01r\x02\x09e\
+xit-codez\x06outputs\x04\0\x0bprogram-end\x03\0\x06\x04\0\x07program\x03\x01\x01\
+ku\x01r\x03\x08measured\x09\x04units\x06passed\x7f\x04\0\x06judged\x03\0\x0a\x01\
+r\x06\x08begin-nsw\x04sentw\x09succeededw\x06failedw\x0fresponse-p50-nsw\x0fresp\
+onse-p99-nsw\x04\0\x06second\x03\0\x0c\x01ps\x01i\x08\x01j\x01\x0f\x01\x01\x01@\x02\
+\x07command\x0e\x06expand\x7f\0\x10\x04\0\x15[static]program.start\x01\x11\x01h\x08\
+\x01j\x01\x07\x01\x01\x01@\x02\x04self\x12\x0atimeout-msw\0\x13\x04\0\x14[method\
+]program.wait\x01\x14\x01j\x01s\x01\x01\x01@\x01\x04paths\0\x15\x04\0\x09read-fi\
+le\x01\x16\x01j\0\x01\x01\x01@\x02\x07command\x0e\x06expand\x7f\0\x17\x04\0\x10v\
+alidate-command\x01\x18\x01@\0\0w\x04\0\x06now-ns\x01\x19\x01@\x01\x02msw\0\x17\x04\
+\0\x05sleep\x01\x1a\x01@\x03\x04whats\x04donew\x05totalw\x01\0\x04\0\x08progress\
+\x01\x1b\x01@\x01\x04texts\x01\0\x04\0\x08describe\x01\x1c\x01@\x02\x04names\x05\
+values\x01\0\x04\0\x0breport-fact\x01\x1d\x01p\x03\x01@\x04\x04names\x05valueu\x04\
+units\x06labels\x1e\x01\0\x04\0\x0dreport-metric\x01\x1f\x01pw\x01@\x03\x04names\
+\x06labels\x1e\x09values-ns\x20\x01\0\x04\0\x13report-distribution\x01!\x01h\x05\
+\x01k\"\x01p\x0b\x01j\x01$\x01\x01\x01@\x03\x04parts\x06limits\x0e\x05since#\0%\x04\
+\0\x05judge\x01&\x01p\x0d\x01@\x01\x04parts\0'\x04\0\x07seconds\x01(\x01@\x01\x04\
+parts\x01\0\x04\0\x0dconclude-from\x01)\x01@\x03\x04names\x06labels\x1e\x04texts\
+\x01\0\x04\0\x0freport-document\x01*\x01@\x03\x08severitys\x04codes\x07messages\x01\
+\0\x04\0\x0ereport-finding\x01+\x03\0\x19kperf:benchmark/run@0.1.3\x05\x10\x01B\x12\
+\x02\x03\x02\x01\x01\x04\0\x05label\x03\0\0\x01p\x01\x01p}\x01ps\x01r\x08\x06ser\
+iess\x06methods\x04paths\x07headers\x02\x04body\x03\x04kinds\x07capture\x04\x05h\
+ints\x02\x04\0\x08template\x03\0\x05\x01pw\x01r\x03\x04names\x07numbers\x07\x04t\
+ext\x03\x04\0\x06column\x03\0\x08\x01py\x01p\x09\x01r\x08\x05county\x08template\x0a\
+\x08path-len\x0a\x08body-len\x0a\x03tag\x07\x05arena\x03\x05extra\x0b\x04done\x7f\
+\x04\0\x05batch\x03\0\x0c\x01r\x05\x04seedw\x05shardy\x06shardsy\x0bdeadline-msw\
+\x06labels\x02\x04\0\x0copen-context\x03\0\x0e\x01r\x09\x05county\x03tag\x07\x08\
+template\x0a\x06status\x0a\x0aservice-ns\x07\x04size\x07\x0bcapture-len\x0a\x05a\
+rena\x03\x05extra\x0b\x04\0\x08outcomes\x03\0\x10\x03\0\x1dkperf:workload/reques\
+ts@0.1.0\x05\x11\x04\04kperf:sdk/everything-with-all-of-its-exports-removed\x04\0\
+\x0b0\x01\0*everything-with-all-of-its-exports-removed\x03\0\0\0G\x09producers\x01\
+\x0cprocessed-by\x02\x0dwit-component\x070.258.3\x10wit-bindgen-rust\x060.61.1";
 
 #[inline(never)]
 #[doc(hidden)]

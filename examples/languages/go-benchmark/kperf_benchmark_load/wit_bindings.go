@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.2
+//     kperf:benchmark@0.1.3
 //     kperf:workload@0.1.0
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -42,7 +42,7 @@ type Outcome struct {
 	Reason string
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.2 [resource-drop]phase
+//go:wasmimport kperf:benchmark/load@0.1.3 [resource-drop]phase
 func resourceDropPhase(handle int32)
 
 // A load that runs while the benchmark goes on.
@@ -86,7 +86,46 @@ func PhaseFromBorrowHandle(handleValue int32) *Phase {
 	return &Phase{handle}
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.2 [static]phase.start
+//go:wasmimport kperf:benchmark/load@0.1.3 validate
+func wasm_import_validate(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
+
+func Validate(name string, profile string, runners uint32) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	utf8 := unsafe.Pointer(unsafe.StringData(name))
+	pinner.Pin(utf8)
+	utf80 := unsafe.Pointer(unsafe.StringData(profile))
+	pinner.Pin(utf80)
+	wasm_import_validate(uintptr(utf8), uint32(len(name)), uintptr(utf80), uint32(len(profile)), int32(runners), returnArea)
+	var result4 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result4 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result = append(result, kperf_core_vocabulary.Label{Key: value2, Value: value3})
+		}
+
+		result4 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value1, Hints: result})
+	default:
+		panic("unreachable")
+	}
+	result5 := result4
+	return result5
+
+}
+
+//go:wasmimport kperf:benchmark/load@0.1.3 [static]phase.start
 func wasm_import_static_phase_start(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 uintptr)
 
 func PhaseStart(name string, profile string, runners uint32) witTypes.Result[*Phase, kperf_core_vocabulary.Failure] {
@@ -125,7 +164,7 @@ func PhaseStart(name string, profile string, runners uint32) witTypes.Result[*Ph
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.2 [method]phase.ended-within
+//go:wasmimport kperf:benchmark/load@0.1.3 [method]phase.ended-within
 func wasm_import_method_phase_ended_within(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Phase) EndedWithin(timeoutMs uint64) witTypes.Result[bool, kperf_core_vocabulary.Failure] {
@@ -160,7 +199,7 @@ func (self *Phase) EndedWithin(timeoutMs uint64) witTypes.Result[bool, kperf_cor
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.2 [method]phase.wait
+//go:wasmimport kperf:benchmark/load@0.1.3 [method]phase.wait
 func wasm_import_method_phase_wait(arg0 int32, arg1 uintptr)
 
 func (self *Phase) Wait() witTypes.Result[Outcome, kperf_core_vocabulary.Failure] {
@@ -197,7 +236,7 @@ func (self *Phase) Wait() witTypes.Result[Outcome, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/load@0.1.2 [method]phase.stop
+//go:wasmimport kperf:benchmark/load@0.1.3 [method]phase.stop
 func wasm_import_method_phase_stop(arg0 int32, arg1 uintptr)
 
 func (self *Phase) Stop() witTypes.Result[Outcome, kperf_core_vocabulary.Failure] {

@@ -2,7 +2,7 @@
 //
 // This code was generated from the following packages:
 //     kperf:core@0.1.0
-//     kperf:benchmark@0.1.2
+//     kperf:benchmark@0.1.3
 //     kperf:workload@0.1.0
 //     kperf:report@0.1.0
 //     kperf:tool@0.1.0
@@ -31,7 +31,7 @@ type ProgramEnd struct {
 	Output string
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 [resource-drop]program
+//go:wasmimport kperf:benchmark/run@0.1.3 [resource-drop]program
 func resourceDropProgram(handle int32)
 
 // A program of the user's machine, for commands that the user's files name. Each must be allowed by name (`--allow`).
@@ -101,7 +101,7 @@ type Second struct {
 	ResponseP99Ns uint64
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 read-file
+//go:wasmimport kperf:benchmark/run@0.1.3 read-file
 func wasm_import_read_file(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure] {
@@ -139,7 +139,60 @@ func ReadFile(path string) witTypes.Result[string, kperf_core_vocabulary.Failure
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 [static]program.start
+//go:wasmimport kperf:benchmark/run@0.1.3 validate-command
+func wasm_import_validate_command(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
+
+func ValidateCommand(command []string, expand bool) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
+	pinner := &runtime.Pinner{}
+	defer pinner.Unpin()
+
+	returnArea := uintptr(witRuntime.Allocate(pinner, (7 * 4), 4))
+	slice := command
+	length := uint32(len(slice))
+	result := witRuntime.Allocate(pinner, uintptr(length*(2*4)), 4)
+	for index, element := range slice {
+		base := unsafe.Add(result, index*(2*4))
+		utf8 := unsafe.Pointer(unsafe.StringData(element))
+		pinner.Pin(utf8)
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)) = uint32(uint32(len(element)))
+		*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0)) = uint32(uintptr(uintptr(utf8)))
+
+	}
+
+	var result0 int32
+	if expand {
+		result0 = 1
+	} else {
+		result0 = 0
+	}
+	wasm_import_validate_command(uintptr(result), length, result0, returnArea)
+	var result5 witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure]
+	switch uint8(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 0))) {
+	case 0:
+
+		result5 = witTypes.Ok[witTypes.Unit, kperf_core_vocabulary.Failure](witTypes.Unit{})
+	case 1:
+		value := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), 4))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (2 * 4))))
+		value1 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (3 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (4 * 4))))
+		result4 := make([]kperf_core_vocabulary.Label, 0, *(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4))))
+		for index := 0; index < int(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (6 * 4)))); index++ {
+			base := unsafe.Add(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(returnArea), (5 * 4))))), index*(4*4))
+			value2 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), 0))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), 4)))
+			value3 := unsafe.String((*uint8)(unsafe.Pointer(uintptr(*(*uint32)(unsafe.Add(unsafe.Pointer(base), (2 * 4)))))), *(*uint32)(unsafe.Add(unsafe.Pointer(base), (3 * 4))))
+
+			result4 = append(result4, kperf_core_vocabulary.Label{Key: value2, Value: value3})
+		}
+
+		result5 = witTypes.Err[witTypes.Unit, kperf_core_vocabulary.Failure](kperf_core_vocabulary.Failure{Code: value, Message: value1, Hints: result4})
+	default:
+		panic("unreachable")
+	}
+	result6 := result5
+	return result6
+
+}
+
+//go:wasmimport kperf:benchmark/run@0.1.3 [static]program.start
 func wasm_import_static_program_start(arg0 uintptr, arg1 uint32, arg2 int32, arg3 uintptr)
 
 func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf_core_vocabulary.Failure] {
@@ -192,7 +245,7 @@ func ProgramStart(command []string, expand bool) witTypes.Result[*Program, kperf
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 [method]program.wait
+//go:wasmimport kperf:benchmark/run@0.1.3 [method]program.wait
 func wasm_import_method_program_wait(arg0 int32, arg1 int64, arg2 uintptr)
 
 func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_core_vocabulary.Failure] {
@@ -228,7 +281,7 @@ func (self *Program) Wait(timeoutMs uint64) witTypes.Result[ProgramEnd, kperf_co
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 now-ns
+//go:wasmimport kperf:benchmark/run@0.1.3 now-ns
 func wasm_import_now_ns() int64
 
 func NowNs() uint64 {
@@ -238,7 +291,7 @@ func NowNs() uint64 {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 sleep
+//go:wasmimport kperf:benchmark/run@0.1.3 sleep
 func wasm_import_sleep(arg0 int64, arg1 uintptr)
 
 func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failure] {
@@ -273,7 +326,7 @@ func Sleep(ms uint64) witTypes.Result[witTypes.Unit, kperf_core_vocabulary.Failu
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 progress
+//go:wasmimport kperf:benchmark/run@0.1.3 progress
 func wasm_import_progress(arg0 uintptr, arg1 uint32, arg2 int64, arg3 int64)
 
 func Progress(what string, done uint64, total uint64) {
@@ -286,7 +339,7 @@ func Progress(what string, done uint64, total uint64) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 describe
+//go:wasmimport kperf:benchmark/run@0.1.3 describe
 func wasm_import_describe(arg0 uintptr, arg1 uint32)
 
 func Describe(text string) {
@@ -299,7 +352,7 @@ func Describe(text string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 report-fact
+//go:wasmimport kperf:benchmark/run@0.1.3 report-fact
 func wasm_import_report_fact(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32)
 
 func ReportFact(name string, value string) {
@@ -314,7 +367,7 @@ func ReportFact(name string, value string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 report-metric
+//go:wasmimport kperf:benchmark/run@0.1.3 report-metric
 func wasm_import_report_metric(arg0 uintptr, arg1 uint32, arg2 float64, arg3 uintptr, arg4 uint32, arg5 uintptr, arg6 uint32)
 
 func ReportMetric(name string, value float64, unit string, labels []kperf_core_vocabulary.Label) {
@@ -345,7 +398,7 @@ func ReportMetric(name string, value float64, unit string, labels []kperf_core_v
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 report-distribution
+//go:wasmimport kperf:benchmark/run@0.1.3 report-distribution
 func wasm_import_report_distribution(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, valuesNs []uint64) {
@@ -376,7 +429,7 @@ func ReportDistribution(name string, labels []kperf_core_vocabulary.Label, value
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 judge
+//go:wasmimport kperf:benchmark/run@0.1.3 judge
 func wasm_import_judge(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 int32, arg5 int32, arg6 uintptr)
 
 func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_servers.Reading]) witTypes.Result[[]Judged, kperf_core_vocabulary.Failure] {
@@ -458,7 +511,7 @@ func Judge(part string, limits []string, since witTypes.Option[*kperf_benchmark_
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 seconds
+//go:wasmimport kperf:benchmark/run@0.1.3 seconds
 func wasm_import_seconds(arg0 uintptr, arg1 uint32, arg2 uintptr)
 
 func Seconds(part string) []Second {
@@ -481,7 +534,7 @@ func Seconds(part string) []Second {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 conclude-from
+//go:wasmimport kperf:benchmark/run@0.1.3 conclude-from
 func wasm_import_conclude_from(arg0 uintptr, arg1 uint32)
 
 func ConcludeFrom(part string) {
@@ -494,7 +547,7 @@ func ConcludeFrom(part string) {
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 report-document
+//go:wasmimport kperf:benchmark/run@0.1.3 report-document
 func wasm_import_report_document(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text string) {
@@ -525,7 +578,7 @@ func ReportDocument(name string, labels []kperf_core_vocabulary.Label, text stri
 
 }
 
-//go:wasmimport kperf:benchmark/run@0.1.2 report-finding
+//go:wasmimport kperf:benchmark/run@0.1.3 report-finding
 func wasm_import_report_finding(arg0 uintptr, arg1 uint32, arg2 uintptr, arg3 uint32, arg4 uintptr, arg5 uint32)
 
 func ReportFinding(severity string, code string, message string) {

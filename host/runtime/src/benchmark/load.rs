@@ -11,7 +11,9 @@ use crate::{
 };
 
 host_functions! {
-    LoadHost for load {}
+    LoadHost for load {
+        validate(name: String, profile: String, runners: u32) -> Result<(), Failure>;
+    }
     also {
         load(name: String, profile: String, runners: u32) -> Result<Box<dyn LoadHandle>, Failure>;
     }

@@ -10,6 +10,7 @@ use crate::{Label, failure::Failure, guest::Guest, v0_1::kperf::benchmark::run};
 host_functions! {
     RunHost for run {
         read_file(path: String) -> Result<String, Failure>;
+        validate_command(command: Vec<String>, expand: bool) -> Result<(), Failure>;
         sleep(ms: u64) -> Result<(), Failure>;
         progress(what: String, done: u64, total: u64) -> ();
         describe(text: String) -> ();

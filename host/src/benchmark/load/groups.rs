@@ -63,10 +63,7 @@ impl Host {
         placement: &Placement,
         wanted: Wanted,
     ) -> Result<Box<dyn LoadHandle>, Failure> {
-        let senders = match placement {
-            Placement::Locally(_) => Senders::Processes,
-            Placement::Cluster { .. } => Senders::Pods,
-        };
+        let senders = Senders::in_group(placement);
         let limits = &self.loads.limits;
         let taken = limits.take(&wanted.name, wanted.runners, senders)?;
         let group = self.prepare_group(placement, &wanted).await?;

@@ -3,10 +3,15 @@
 
 use std::sync::Arc;
 
+use kperf_load::plan::EngineConfig;
 use kperf_runtime::{Failure, failure};
 use parking_lot::Mutex;
 
-use crate::input::profile::{MAX_CLIENTS, MAX_CONNS};
+use crate::{
+    input::profile::{MAX_CLIENTS, MAX_CONNS},
+    load::phases::PhaseSpec,
+    runner_group::Placement,
+};
 
 /// Loads at the same time.
 const MAX_LOADS: u64 = 64;
@@ -37,6 +42,23 @@ pub(super) enum Senders {
     Processes,
     /// One pod for each runner.
     Pods,
+}
+
+impl Senders {
+    pub(super) fn in_process(specs: &[PhaseSpec], config: &EngineConfig) -> Self {
+        let clients = specs.iter().map(|spec| spec.plan.clients).max();
+        Self::Own {
+            conns: config.conns,
+            clients: clients.unwrap_or(0),
+        }
+    }
+
+    pub(super) fn in_group(placement: &Placement) -> Self {
+        match placement {
+            Placement::Locally(_) => Self::Processes,
+            Placement::Cluster { .. } => Self::Pods,
+        }
+    }
 }
 
 #[derive(Default)]
