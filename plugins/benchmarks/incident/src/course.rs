@@ -154,7 +154,7 @@ fn begin<'a>(
         let name = &one.name;
         match &one.what {
             What::Load(spec) => {
-                let profile = json!({"version": 1, "specs": [part(spec, None, seconds)]});
+                let profile = incident_load(spec, incident.times);
                 let load = load::Phase::start(name, &profile.to_string(), 1)?;
                 running.push(Running::Load(name, load));
             }
@@ -220,11 +220,16 @@ fn end(running: Vec<Running<'_>>, undone: &mut Vec<String>) -> Result<(), Failur
 }
 
 /// The profile of a quiet load, whose parts use the same connections.
-fn quiet(load: &Quiet, times: Times) -> Value {
+pub(crate) fn quiet(load: &Quiet, times: Times) -> Value {
     let seconds = [times.before, times.during, times.after];
     let specs = PARTS.iter().zip(seconds);
     let specs = specs.map(|(name, seconds)| part(&load.spec, Some(name), seconds));
     json!({"version": 1, "specs": specs.collect::<Vec<_>>()})
+}
+
+/// The profile of a load that is part of the incident.
+pub(crate) fn incident_load(spec: &Map<String, Value>, times: Times) -> Value {
+    json!({"version": 1, "specs": [part(spec, None, times.during)]})
 }
 
 fn part(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Value {

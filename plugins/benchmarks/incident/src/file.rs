@@ -1,21 +1,21 @@
-//! The incident file: its keys, and its variables.
-
-use std::collections::BTreeSet;
+//! The incident file and its keys.
 
 use go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 
-use crate::webhook::Slow;
+use crate::{
+    objects::Objects,
+    variables::{self, Variables},
+    webhook::Slow,
+};
 
 /// With fewer seconds before or during the incident, chance cannot be told from a change.
 const LEAST_SECONDS: u64 = 8;
+/// Keeps the sum of all periods, in nanoseconds, within a `u64`.
+const MAX_SECONDS: u64 = 365 * 24 * 3600;
 /// More may fill the database of a server, which holds 2 GiB by default.
 const HARMLESS_BYTES: u64 = 256 << 20;
-/// Variables that every file has.
-const GIVEN: [&str; 5] = ["", "index", "namespace", "payload", "run"];
-/// API servers read no larger requests.
-const MOST_PAYLOAD: u64 = 3 << 20;
 
 /// An incident, and the loads that may suffer from it. `$name` stands for the value of a variable everywhere in the file.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
@@ -58,10 +58,7 @@ impl Config {
             self.disposable
         ]);
         let texts = texts.to_string();
-        let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
-        let named = texts.split('$').skip(1);
-        let named = named.filter_map(|rest| rest.split(|c| !is_word(c)).next());
-        let used: BTreeSet<&str> = named.filter(|name| !GIVEN.contains(name)).collect();
+        let used = variables::used_in(&texts);
         let Some(name) = self
             .variables
             .keys()
@@ -91,7 +88,8 @@ pub(crate) struct Incident {
     pub(crate) objects: Vec<Objects>,
     pub(crate) quiet: Vec<Quiet>,
     pub(crate) happens: Vec<Happening>,
-    is_disposable: bool,
+    /// None if the file does not have the key.
+    pub(crate) disposable: Option<bool>,
 }
 
 /// In seconds.
@@ -110,19 +108,6 @@ pub(crate) struct Quiet {
     pub(crate) spec: Map<String, Value>,
 }
 
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Objects {
-    pub(crate) manifest: Value,
-    /// Without a number, as many as the rate allows during the incident; before it, one.
-    count: Option<u64>,
-    /// Objects a second; none = as fast as the server takes them.
-    pub(crate) rate: Option<f64>,
-    /// Length of the text that `$payload` stands for.
-    #[serde(default)]
-    payload: u64,
-}
-
 #[derive(Clone, Debug)]
 pub(crate) struct Happening {
     pub(crate) name: String,
@@ -138,41 +123,17 @@ pub(crate) enum What {
     Command(Vec<String>),
 }
 
-impl Objects {
-    fn read(key: &str, value: Value) -> Result<Self, Failure> {
-        let mut objects: Self = typed(key, value)?;
-        if objects.payload > MOST_PAYLOAD {
-            let message = format!("has to be at most {MOST_PAYLOAD}, as API servers take no more");
-            return Err(Failure::invalid_config(format!("{key}.payload"), message));
-        }
-        let payload = "x".repeat(objects.payload as usize);
-        objects.manifest = replaced(&objects.manifest, "$payload", &payload);
-        Ok(objects)
-    }
-
-    fn bytes(&self, seconds: u64) -> u64 {
-        let each = self.manifest.to_string().len() as u64;
-        self.count(seconds).saturating_mul(each)
-    }
-
-    pub(crate) fn count(&self, seconds: u64) -> u64 {
-        let by_rate = || {
-            self.rate
-                .filter(|_| seconds > 0)
-                .map(|rate| (rate * seconds as f64).ceil() as u64)
-        };
-        self.count.or_else(by_rate).unwrap_or(1)
-    }
-}
-
 impl Incident {
     pub(crate) fn read(config: &Config, context: &RunContext) -> Result<Self, Failure> {
         config.check_variables()?;
-        let mut variables = config.variables.clone();
-        variables.insert("namespace".to_owned(), namespace(context).into());
-        variables.insert("run".to_owned(), context.run_id.clone().into());
+        let variables = Variables::new(
+            config.variables.clone(),
+            &namespace(context),
+            &context.run_id,
+        );
         let fill = |key: &str, value: &Value| {
-            fill(value, &variables).map_err(|message| Failure::invalid_config(key, message))
+            let filled = variables.substitute(value, None);
+            filled.map_err(|message| Failure::invalid_config(key, message))
         };
         let all = |key: &str, values: &[Value]| {
             let values = values.iter().enumerate();
@@ -190,15 +151,13 @@ impl Incident {
         let quiet = all("quiet", &config.quiet)?;
         let happens = all("happens", &config.happens)?;
         let incident = Self {
-            title: fill("incident", &config.incident.clone().into())?
-                .as_str()
-                .unwrap_or(&config.incident)
-                .to_owned(),
+            title: variables::to_text(fill("incident", &config.incident.clone().into())?),
             times,
             namespace: namespace(context),
             objects: objects
                 .into_iter()
-                .map(|(key, value)| Objects::read(&key, value))
+                .zip(&config.objects)
+                .map(|((key, value), template)| Objects::new(&key, value, template, &variables))
                 .collect::<Result<_, _>>()?,
             quiet: quiet
                 .into_iter()
@@ -206,10 +165,13 @@ impl Incident {
                 .collect::<Result<_, _>>()?,
             happens: happens
                 .into_iter()
-                .map(|(key, value)| Happening::read(&key, value))
+                .zip(&config.happens)
+                .map(|((key, value), template)| Happening::read(&key, value, template, &variables))
                 .collect::<Result<_, _>>()?,
-            is_disposable: [json!(true), json!("true")]
-                .contains(&fill("disposable", &config.disposable)?),
+            disposable: match fill("disposable", &config.disposable)? {
+                Value::Null => None,
+                value => Some(value == true || value == "true"),
+            },
         };
         incident.check()?;
         Ok(incident)
@@ -223,11 +185,11 @@ impl Incident {
             _ => 0,
         });
         let bytes = before.chain(during).fold(0, u64::saturating_add);
-        if self.is_disposable || bytes <= HARMLESS_BYTES {
+        if self.disposable == Some(true) || bytes <= HARMLESS_BYTES {
             return Ok(());
         }
         let message = format!(
-            "objects of {} may fill the server's database, which then takes no more writes: `disposable: true` says that nobody needs the cluster afterwards",
+            "objects of {} may fill the server's database, which then takes no more writes: lower `count`, or confirm with `--set disposable=true` that nobody needs the cluster afterwards",
             kperf_text::bytes(bytes)
         );
         Err(Failure::invalid_config("disposable", message))
@@ -320,6 +282,10 @@ impl Times {
                 }),
                 _ => None,
             };
+            if seconds > Some(MAX_SECONDS) {
+                let message = "must be at most 8760h (one year)";
+                return Err(Failure::invalid_config(format!("times.{key}"), message));
+            }
             *place = seconds.filter(|seconds| *seconds >= LEAST_SECONDS).ok_or_else(|| {
                 let message = format!(
                     "has to be a time such as 20s, and at least {LEAST_SECONDS}s: with less, chance cannot be told from a change"
@@ -345,13 +311,19 @@ impl Quiet {
 }
 
 impl Happening {
-    fn read(key: &str, value: Value) -> Result<Self, Failure> {
+    /// `value` is `template` with its variables substituted.
+    fn read(
+        key: &str,
+        value: Value,
+        template: &Value,
+        variables: &Variables,
+    ) -> Result<Self, Failure> {
         let (name, mut rest) = named(key, value)?;
         let what = if rest.contains_key("requests") {
             load(key, &rest)?;
             What::Load(rest)
         } else if rest.contains_key("manifest") {
-            What::Objects(Objects::read(key, rest.into())?)
+            What::Objects(Objects::new(key, rest.into(), template, variables)?)
         } else if let Some(webhook) = rest.remove("webhook")
             && rest.is_empty()
         {
@@ -398,84 +370,8 @@ fn load(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
     }
 }
 
-fn typed<T: serde::de::DeserializeOwned>(key: &str, value: Value) -> Result<T, Failure> {
+pub(crate) fn typed<T: serde::de::DeserializeOwned>(key: &str, value: Value) -> Result<T, Failure> {
     serde_json::from_value(value).map_err(|error| Failure::invalid_config(key, error.to_string()))
-}
-
-/// Variables of created objects: the number of each, and a text of any length.
-const OF_OBJECTS: [&str; 2] = ["index", "payload"];
-
-/// Fills in variables. A text that is one variable becomes its value, of whatever type.
-fn fill(value: &Value, variables: &Map<String, Value>) -> Result<Value, String> {
-    let filled = match value {
-        Value::String(text) => return fill_text(text, variables),
-        Value::Array(items) => {
-            let items = items.iter().map(|item| fill(item, variables));
-            Value::Array(items.collect::<Result<_, _>>()?)
-        }
-        Value::Object(map) => {
-            let pairs = map
-                .iter()
-                .map(|(key, value)| Ok((key.clone(), fill(value, variables)?)));
-            Value::Object(pairs.collect::<Result<_, String>>()?)
-        }
-        other => other.clone(),
-    };
-    Ok(filled)
-}
-
-fn fill_text(text: &str, variables: &Map<String, Value>) -> Result<Value, String> {
-    let mut filled = String::new();
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('$') {
-        filled.push_str(before);
-        if let Some(after) = after.strip_prefix('$') {
-            filled.push('$');
-            rest = after;
-            continue;
-        }
-        let is_word = |c: char| c.is_ascii_alphanumeric() || c == '_';
-        let end = after.find(|c| !is_word(c)).unwrap_or(after.len());
-        let (name, behind) = after.split_at(end);
-        rest = behind;
-        match variables.get(name) {
-            Some(value) if before.is_empty() && filled.is_empty() && behind.is_empty() => {
-                return Ok(value.clone());
-            }
-            Some(Value::String(value)) => filled.push_str(value),
-            Some(value) => filled.push_str(&value.to_string()),
-            None if OF_OBJECTS.contains(&name) => {
-                filled.push('$');
-                filled.push_str(name);
-            }
-            None => {
-                return Err(format!(
-                    "there is no variable `{name}`; add it to `variables`, or write `$$` for a dollar sign"
-                ));
-            }
-        }
-    }
-    filled.push_str(rest);
-    Ok(filled.into())
-}
-
-/// The manifest of one of several objects.
-pub(crate) fn with_index(manifest: &Value, index: u64) -> Value {
-    replaced(manifest, "$index", &index.to_string())
-}
-
-fn replaced(value: &Value, from: &str, to: &str) -> Value {
-    match value {
-        Value::String(text) => text.replace(from, to).into(),
-        Value::Array(items) => items.iter().map(|item| replaced(item, from, to)).collect(),
-        Value::Object(map) => {
-            let pairs = map
-                .iter()
-                .map(|(key, value)| (key.clone(), replaced(value, from, to)));
-            Value::Object(pairs.collect())
-        }
-        other => other.clone(),
-    }
 }
 
 #[cfg(test)]

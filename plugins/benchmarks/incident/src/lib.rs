@@ -1,7 +1,7 @@
 //! The benchmark `incident`: who suffers when something happens to an API server, how much, and because of what?
 //!
 //! ```text
-//! file (keys and variables) → scene (objects) → course (quiet loads all the time, the incident in the middle)
+//! file (keys and variables) → preflight → scene (objects) → course (quiet loads all the time, the incident in the middle)
 //! → suffering (before, during and after compared) → answer (with the cause)
 //! ```
 //!
@@ -17,8 +17,11 @@
 mod answer;
 mod course;
 mod file;
+mod objects;
+mod preflight;
 mod scene;
 mod suffering;
+mod variables;
 mod webhook;
 
 use kperf_sdk::benchmark::prelude::*;
@@ -43,17 +46,13 @@ impl Benchmark for IncidentBenchmark {
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let incident = Incident::read(&config, &context)?;
         run::describe(&incident.title);
-        for load in &incident.quiet {
-            // Refuses limits that cannot be read.
-            run::judge("", &load.limits, None)?;
-        }
+        preflight::check(&incident, context.dry_run)?;
         if context.dry_run {
             for line in plan(&incident) {
                 run::report_finding("info", "dry-run", &line);
             }
             return Ok(Verdict::passed("nothing was created"));
         }
-        incident.check_size()?;
         cluster::create_namespace(&incident.namespace, &[])?;
         let mut defines = false;
         for (at, objects) in incident.objects.iter().enumerate() {

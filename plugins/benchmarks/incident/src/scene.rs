@@ -2,7 +2,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-use crate::file::{Objects, with_index};
+use crate::objects::Objects;
 
 /// Objects handed to the host in one call, and their bytes: the memory of a plugin is limited.
 const CHUNK: u64 = 100;
@@ -18,7 +18,7 @@ pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOu
         Some(rate) => BulkOptions::rate(name, rate),
         None => BulkOptions::unpaced(name, IN_FLIGHT),
     };
-    let create = |index| Operation::create(&with_index(&objects.manifest, index));
+    let create = |index| Operation::create(&objects.render(index));
     change(&options, count, create)
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOu
 pub(crate) fn delete(name: &str, objects: &Objects, count: u64) -> Result<(), Failure> {
     let options = BulkOptions::unpaced(format!("{name}: delete"), IN_FLIGHT);
     let delete = |index| {
-        let manifest = with_index(&objects.manifest, index);
+        let manifest = objects.render(index);
         let text = |pointer: &str| {
             let text = manifest.pointer(pointer).and_then(Value::as_str);
             text.unwrap_or_default().to_owned()
@@ -38,13 +38,18 @@ pub(crate) fn delete(name: &str, objects: &Objects, count: u64) -> Result<(), Fa
     change(&options, count, delete).map(|_| ())
 }
 
-/// Waits for the kind of a manifest, which servers serve a moment after it was defined.
-pub(crate) fn wait_served(manifest: &Value) -> Result<(), Failure> {
+/// Lists the kind of a manifest with a selector that matches nothing.
+pub(crate) fn probe_kind(manifest: &Value) -> Result<(), Failure> {
     let text = |key: &str| manifest[key].as_str().unwrap_or_default();
     let kind = Kind::new(text("apiVersion"), text("kind"));
     let none = Scope::everywhere().labels("kperf-host.io/run=none");
+    cluster::list(&kind, &none).map(drop)
+}
+
+/// Waits for the kind of a manifest, which servers serve a moment after it was defined.
+pub(crate) fn wait_served(manifest: &Value) -> Result<(), Failure> {
     for _ in 0..LOOKS {
-        match cluster::list(&kind, &none) {
+        match probe_kind(manifest) {
             Err(failure) if matches!(&*failure.code, "no-such-kind" | "not-found") => {
                 run::sleep(LOOK_MS)?;
             }

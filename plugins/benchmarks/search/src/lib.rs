@@ -148,11 +148,12 @@ impl Benchmark for Search {
         match (&config.profile, &config.pod) {
             (Some(profile), None) => {
                 let load = requests::Load::new(profile, &config)?;
+                check(load.limits())?;
+                load.validate(config.from)?;
                 if context.dry_run {
                     run::report_finding("info", "dry-run", &load.plan());
                     return Ok(Verdict::passed("nothing was sent"));
                 }
-                check(load.limits())?;
                 search(
                     &config,
                     REQUESTS,
@@ -162,11 +163,11 @@ impl Benchmark for Search {
             }
             (None, Some(pod)) => {
                 let mut pods = pods::Pods::new(&context, pod, &config)?;
+                check(pods.limits())?;
                 if context.dry_run {
                     run::report_finding("info", "dry-run", &pods.plan());
                     return Ok(Verdict::passed("nothing was created"));
                 }
-                check(pods.limits())?;
                 let room = pods.prepare()?;
                 let subject = if room < config.to {
                     Subject {
@@ -200,11 +201,12 @@ kperf_sdk::export_benchmark!(Search);
 /// Searches for how many things may exist.
 fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Verdict, Failure> {
     let mut sizes = sizes::Sizes::new(context, grow, config)?;
+    check(sizes.limits())?;
+    sizes.validate()?;
     if context.dry_run {
         run::report_finding("info", "dry-run", &sizes.plan());
         return Ok(Verdict::passed("nothing was created"));
     }
-    check(sizes.limits())?;
     sizes.prepare()?;
     let subject = Subject {
         what: sizes.what(),

@@ -102,6 +102,17 @@ impl Load {
         rate.and_then(Value::as_f64).unwrap_or(0.0)
     }
 
+    /// Rejects a profile with which a step at this rate could not start.
+    pub(crate) fn validate(&self, rate: f64) -> Result<(), Failure> {
+        let profile = self.at(rate / f64::from(self.runners), self.seconds(rate));
+        load::validate("search", &profile.to_string(), self.runners).map_err(|failure| {
+            match &*failure.code {
+                "invalid" => Failure::invalid_config("profile", failure.message),
+                _ => failure,
+            }
+        })
+    }
+
     /// Description for a dry run.
     pub(crate) fn plan(&self) -> String {
         format!(

@@ -91,6 +91,12 @@ impl<'c> Sizes<'c> {
         })
     }
 
+    /// Rejects an invalid load before anything is created.
+    pub(crate) fn validate(&self) -> Result<(), Failure> {
+        let load = self.load.as_ref();
+        load.map_or(Ok(()), |load| load.validate(load.own_rate()))
+    }
+
     /// What grows, in the plural.
     pub(crate) fn what(&self) -> &'static str {
         match self.grow {

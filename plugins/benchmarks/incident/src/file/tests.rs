@@ -17,7 +17,7 @@ fn variables_keep_their_types() {
         "incident": "i",
         "variables": {"clients": 50, "kind": "pods"},
         "times": {"before": "10s", "after": 40},
-        "objects": [{"manifest": {"metadata": {"name": "a-$index", "namespace": "$namespace"}}, "count": "$clients"}],
+        "objects": [{"manifest": {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "a-$index", "namespace": "$namespace"}}, "count": "$clients"}],
         "quiet": [{"name": "reads", "client": "$clients", "requests": [{"staleList": {"resource": "$kind"}}]}],
         "happens": [{"name": "storm of $kind: $$5", "requests": []}],
     }))
@@ -25,7 +25,7 @@ fn variables_keep_their_types() {
     assert_eq!(incident.quiet[0].spec["client"], 50);
     assert_eq!(incident.happens[0].name, "storm of pods: $5");
     assert_eq!(incident.objects[0].count(1), 50);
-    let manifest = with_index(&incident.objects[0].manifest, 7);
+    let manifest = incident.objects[0].render(7);
     assert_eq!(
         manifest["metadata"],
         json!({"name": "a-7", "namespace": "incident-r1"})
@@ -43,7 +43,9 @@ fn variables_keep_their_types() {
 #[test]
 fn only_a_disposable_cluster_is_filled() {
     let file = |disposable: Value| {
-        let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {"data": "$payload"}});
+        let large = json!({"name": "b", "count": 3000, "payload": 900_000, "manifest": {
+            "apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index"}, "data": "$payload",
+        }});
         let quiet = json!([{"name": "a", "requests": []}]);
         read(json!({"incident": "i", "quiet": quiet, "happens": [large], "disposable": disposable}))
     };

@@ -1,0 +1,118 @@
+//! An entry of the incident file that creates objects.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::variables::{ObjectValues, Variables};
+
+/// API servers read no larger requests.
+const MAX_PAYLOAD_BYTES: usize = 3 << 20;
+
+#[derive(Clone, Debug)]
+pub(crate) struct Objects {
+    /// The manifest of the first object.
+    pub(crate) manifest: Value,
+    /// Without a number, as many as the rate allows during the incident; before it, one.
+    count: Option<u64>,
+    /// Objects per second; none = as fast as the server accepts them.
+    pub(crate) rate: Option<f64>,
+    payload_bytes: usize,
+    /// The entry as written. Each object is rendered from it.
+    template: Value,
+    variables: Variables,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fields {
+    #[serde(rename = "manifest")]
+    _manifest: serde::de::IgnoredAny,
+    count: Option<u64>,
+    rate: Option<f64>,
+    /// Length of the text that `$payload` stands for.
+    #[serde(default)]
+    payload: u64,
+}
+
+impl Objects {
+    /// `fields` is `template` with its variables substituted, and without a `name`.
+    pub(crate) fn new(
+        key: &str,
+        fields: Value,
+        template: &Value,
+        variables: &Variables,
+    ) -> Result<Self, Failure> {
+        let invalid = |field: &str, message: String| {
+            Failure::invalid_config(format!("{key}.{field}"), message)
+        };
+        let fields: Fields = crate::file::typed(key, fields)?;
+        let payload_bytes = usize::try_from(fields.payload).unwrap_or(usize::MAX);
+        if payload_bytes > MAX_PAYLOAD_BYTES {
+            let message = format!(
+                "must be at most {MAX_PAYLOAD_BYTES}, the request size limit of API servers"
+            );
+            return Err(invalid("payload", message));
+        }
+        if fields.rate.is_some_and(|rate| rate < 0.0) {
+            let message = "must be 0 (no rate limit) or more objects per second";
+            return Err(invalid("rate", message.to_owned()));
+        }
+        let mut objects = Self {
+            manifest: Value::Null,
+            count: fields.count,
+            rate: fields.rate,
+            payload_bytes,
+            template: template.clone(),
+            variables: variables.clone(),
+        };
+        objects.manifest = objects.render(0);
+        let lacks = |pointer: &str| {
+            let text = objects.manifest.pointer(pointer).and_then(Value::as_str);
+            text.is_none_or(str::is_empty)
+        };
+        if lacks("/apiVersion")
+            || lacks("/kind")
+            || lacks("/metadata/name") && lacks("/metadata/generateName")
+        {
+            let message = "needs `apiVersion`, `kind` and `metadata.name`";
+            return Err(invalid("manifest", message.to_owned()));
+        }
+        Ok(objects)
+    }
+
+    /// The manifest of one object.
+    pub(crate) fn render(&self, index: u64) -> Value {
+        let object = ObjectValues {
+            index,
+            payload_bytes: self.payload_bytes,
+        };
+        // The variables of the entry were checked when the file was read.
+        let entry = self.variables.substitute(&self.template, Some(object));
+        let manifest = entry.map(|mut entry| entry.get_mut("manifest").map(Value::take));
+        manifest.ok().flatten().unwrap_or_default()
+    }
+
+    /// `seconds` is the length of the incident, or 0 for objects that are created before it.
+    pub(crate) fn count(&self, seconds: u64) -> u64 {
+        let by_rate = || {
+            self.rate
+                .filter(|_| seconds > 0)
+                .map(|rate| (rate * seconds as f64).ceil() as u64)
+        };
+        self.count.or_else(by_rate).unwrap_or(1)
+    }
+
+    pub(crate) fn bytes(&self, seconds: u64) -> u64 {
+        let each = self.manifest.to_string().len() as u64;
+        self.count(seconds).saturating_mul(each)
+    }
+
+    /// True if all objects after the first would conflict with it.
+    pub(crate) fn has_duplicate_names(&self, seconds: u64) -> bool {
+        let second = self.render(1);
+        let is_same = |key: &str| self.manifest["metadata"][key] == second["metadata"][key];
+        self.count(seconds) > 1
+            && second["metadata"]["name"].is_string()
+            && is_same("name")
+            && is_same("namespace")
+    }
+}

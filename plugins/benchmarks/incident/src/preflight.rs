@@ -1,0 +1,111 @@
+//! Validates an incident before anything is created. A run, a dry run and `validate` all pass through here.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{
+    course,
+    file::{Incident, What},
+    objects::Objects,
+    scene,
+};
+
+pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
+    // The command line of the real run may still provide what a dry run lacks.
+    let reject_or_warn = |key: String, message: String| {
+        if is_dry_run {
+            run::report_finding("warning", "dry-run", &format!("{key}: {message}"));
+            return Ok(());
+        }
+        Err(Failure::invalid_config(key, message))
+    };
+    let times = incident.times;
+    for (at, quiet) in incident.quiet.iter().enumerate() {
+        let key = format!("quiet[{at}]");
+        run::judge("", &quiet.limits, None).map_err(in_key(&format!("{key}.limits")))?;
+        let profile = course::quiet(quiet, times).to_string();
+        load::validate(&quiet.name, &profile, 1).map_err(in_key(&key))?;
+    }
+    for (at, objects) in incident.objects.iter().enumerate() {
+        check_names(&format!("objects[{at}]"), objects, 0)?;
+    }
+    for (at, happening) in incident.happens.iter().enumerate() {
+        let key = format!("happens[{at}]");
+        match &happening.what {
+            What::Load(spec) => {
+                let profile = course::incident_load(spec, times).to_string();
+                load::validate(&happening.name, &profile, 1).map_err(in_key(&key))?;
+            }
+            What::Objects(objects) => check_names(&key, objects, times.during)?,
+            What::Command(command) => {
+                let key = format!("{key}.command");
+                match run::validate_command(command, false) {
+                    Err(failure) if matches!(&*failure.code, "denied" | "not-found") => {
+                        reject_or_warn(key, failure.message)?;
+                    }
+                    result => result.map_err(in_key(&key))?,
+                }
+            }
+            What::Webhook(_) => {}
+        }
+    }
+    match incident.check_size() {
+        // Such a file is meant to be run with `--set disposable=true`.
+        Err(failure) if incident.disposable == Some(false) => {
+            reject_or_warn("disposable".to_owned(), failure.message)?;
+        }
+        result => result?,
+    }
+    // A dry run may have asked a simulator, which has no custom resources.
+    if is_dry_run {
+        return Ok(());
+    }
+    check_kinds(incident)
+}
+
+/// Turns the host's `invalid` into an error in the file, at `key`.
+fn in_key(key: &str) -> impl Fn(Failure) -> Failure {
+    move |failure| match &*failure.code {
+        "invalid" => Failure::invalid_config(key, failure.message),
+        _ => failure,
+    }
+}
+
+fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure> {
+    if objects.has_duplicate_names(seconds) {
+        let message = "all objects would have the same name; put `$index` into `metadata.name`";
+        return Err(Failure::invalid_config(format!("{key}.manifest"), message));
+    }
+    Ok(())
+}
+
+/// Rejects kinds that neither the server has nor the file defines.
+fn check_kinds(incident: &Incident) -> Result<(), Failure> {
+    let before = incident.objects.iter().enumerate();
+    let before = before.map(|(at, objects)| (format!("objects[{at}]"), objects));
+    let during = incident.happens.iter().enumerate();
+    let during = during.filter_map(|(at, happening)| match &happening.what {
+        What::Objects(objects) => Some((format!("happens[{at}]"), objects)),
+        _ => None,
+    });
+    let has_command = incident
+        .happens
+        .iter()
+        .any(|happening| matches!(happening.what, What::Command(_)));
+    // A command may install a CRD.
+    let entries: Vec<_> = before.chain(during.filter(|_| !has_command)).collect();
+    for (key, objects) in &entries {
+        let is_defined = entries.iter().any(|(_, definition)| {
+            definition.manifest["kind"] == "CustomResourceDefinition"
+                && (definition.count(0) > 1
+                    || definition.manifest["spec"]["names"]["kind"] == objects.manifest["kind"])
+        });
+        if !is_defined
+            && let Err(failure) = scene::probe_kind(&objects.manifest)
+            && failure.code == "no-such-kind"
+        {
+            let key = format!("{key}.manifest");
+            return Err(Failure::invalid_config(key, failure.message));
+        }
+    }
+    Ok(())
+}
