@@ -1,13 +1,27 @@
 //! Exit code, summary, JUnit, page and report say the same of a run.
 
-use kperf_tests::kperf;
+use kperf_tests::{Kperf, kperf, repository, signal};
+use serde_json::{Value, json};
 
-/// Runs a load, and returns its report; all outputs have to fit `code` and `outcome`.
-fn run(code: i32, outcome: &str, arguments: &[&str]) -> serde_json::Value {
+/// Runs a load, and returns its report; all outputs have to fit `code` and `outcome`, also after a merge.
+fn run(code: i32, outcome: &str, arguments: &[&str]) -> Value {
     let kperf = kperf!();
+    let run = [&["run", "--sim"], arguments].concat();
+    let report = assert_consistent(&kperf, code, outcome, &run);
+    // Twice, because a merged report can be merged again.
+    for _ in 0..2 {
+        std::fs::rename(kperf.path("r.json"), kperf.path("input.json")).unwrap();
+        assert_consistent(&kperf, code, outcome, &["merge", "input.json"]);
+    }
+    report
+}
+
+/// Runs a command, and returns its report; all outputs have to fit `code` and `outcome`.
+#[track_caller]
+fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]) -> Value {
     let outputs = ["json=r.json", "junit=r.xml", "html=r.html"];
     let outputs = outputs.iter().flat_map(|output| ["--output", output]);
-    let arguments = ["run", "--sim"].iter().chain(arguments).copied();
+    let arguments = arguments.iter().copied();
     let ran = kperf
         .run(&arguments.chain(outputs).collect::<Vec<_>>())
         .expect(code);
@@ -46,4 +60,74 @@ fn a_load_without_a_success_is_no_answer() {
     // Even if the limit is about something that was kept.
     let limit = ["--threshold", "achieved_rate > 0"];
     run(3, "no-answer", &[&arguments[..], &limit].concat());
+}
+
+#[test]
+fn merge_exits_as_its_worst_run() {
+    let kperf = kperf!();
+    let good = [&["run", "--sim"], &LOAD[..]].concat();
+    let report = assert_consistent(&kperf, 0, "measured", &good);
+    kperf.write("good.json", &report.to_string());
+    let faults = ["--sim-faults", "5xx=1", "--max-retries", "0"];
+    let failed = assert_consistent(&kperf, 3, "no-answer", &[&good[..], &faults].concat());
+    let with_outcome = |outcome: &str| {
+        let mut report = report.clone();
+        report["run_id"] = "other".into();
+        report["answer"] = json!({"outcome": outcome, "message": "as stored"});
+        report
+    };
+    for (report, code, outcome) in [
+        (failed, 3, "no-answer"),
+        (with_outcome("incomplete"), 1, "incomplete"),
+        (with_outcome("unreachable"), 4, "unreachable"),
+        (with_outcome("left-behind"), 7, "left-behind"),
+    ] {
+        kperf.write("bad.json", &report.to_string());
+        assert_consistent(&kperf, code, outcome, &["merge", "good.json", "bad.json"]);
+    }
+}
+
+#[test]
+fn merge_keeps_a_failed_network_tolerance() {
+    let kperf = kperf!();
+    let results = repository().join("tests/data/released/2026-12-24/net/results.json");
+    let tolerance = "loopback6 latency_mean_seconds within 50% of loopback";
+    let evaluate = ["net", "report", results.to_str().unwrap()];
+    let options = ["--tolerance", tolerance, "--output", "json=net.json"];
+    kperf.run(&[&evaluate[..], &options].concat()).expect(3);
+    let merge = ["merge", "net.json", "--output", "json=merged.json"];
+    kperf.run(&merge).expect(3);
+    let (merged, net) = (kperf.json("merged.json"), kperf.json("net.json"));
+    assert_eq!(merged["thresholds"], net["thresholds"]);
+}
+
+#[test]
+fn late_sends_do_not_excuse_server_errors() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&["--faults", "5xx=0.2,seed=7"]);
+    let words = "run --plugin stale_list --set resource=nodes --rate 100 --client 100 --duration 4s --max-retries 0 \
+                 --server-metrics=off --output json=r.json --threshold";
+    let mut words: Vec<&str> = words.split_whitespace().collect();
+    words.extend(["errors ratio < 1%", "--kubeconfig", sim.kubeconfig()]);
+    let mut load = kperf.start_load(&words);
+    // The pause is the fault: requests that are due meanwhile are sent late.
+    signal(load.id(), "STOP");
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    signal(load.id(), "CONT");
+    load.end().expect(3);
+    let report = kperf.json("r.json");
+    assert_eq!(report["answer"]["outcome"], "missed", "{report:#}");
+}
+
+#[test]
+fn scenario_fails_if_most_requests_fail() {
+    let kperf = kperf!();
+    let objects = "nodes=1,namespaces=1,pods=5,configmaps=1";
+    let sim = kperf.sim(&["--objects", objects, "--faults", "jitter=100ms"]);
+    // Four in five requests miss the deadline, which does not apply to the scenario's setup.
+    let words = "warmup --nodes 2 --pods 2 --runners 1 --total 50 --rate 100 --core-warmup-ready-threshold 1000 --deadline 20ms";
+    let mut words: Vec<&str> = words.split_whitespace().collect();
+    words.extend(["--kubeconfig", sim.kubeconfig()]);
+    let ran = kperf.run(&words).expect(3);
+    assert!(ran.stdout.contains("warmup: only "), "{ran:?}");
 }

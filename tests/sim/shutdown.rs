@@ -1,0 +1,158 @@
+//! Signals and servers that hang: a run ends in time, and its measurements are saved.
+
+use std::{
+    io::{Read as _, Write as _},
+    net::{TcpListener, TcpStream},
+    path::Path,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::SeqCst},
+    },
+    thread,
+};
+
+use kperf_tests::{Kperf, Program, eventually, kperf, report::finding, signal};
+use serde_json::json;
+
+/// A Prometheus that responds to a fixed number of requests, and then to none.
+struct HangingServer {
+    url: String,
+    is_hanging: Arc<AtomicBool>,
+}
+
+impl HangingServer {
+    fn after(responses: usize) -> Self {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let is_hanging = Arc::new(AtomicBool::new(false));
+        let hangs = Arc::clone(&is_hanging);
+        thread::spawn(move || {
+            let mut held = Vec::new();
+            // A connection without data only checks that the server is reachable.
+            let requests = listener.incoming().map_while(Result::ok);
+            let requests = requests.filter(|stream| stream.peek(&mut [0]).is_ok_and(|n| n > 0));
+            for (number, stream) in requests.enumerate() {
+                if number < responses {
+                    respond(stream);
+                } else {
+                    held.push(stream);
+                    hangs.store(true, SeqCst);
+                }
+            }
+        });
+        Self { url, is_hanging }
+    }
+
+    fn wait_until_hanging(&self, program: &mut Program) {
+        program.until("a request hangs", || {
+            let is_hanging = self.is_hanging.load(SeqCst);
+            is_hanging.then_some(()).ok_or("no request yet".to_owned())
+        });
+    }
+}
+
+fn respond(mut stream: TcpStream) {
+    let series = json!([{"metric": {}, "value": [1, "1"]}]);
+    let body = json!({"status": "success", "data": {"resultType": "vector", "result": series}});
+    let body = body.to_string();
+    let head = format!("Connection: close\r\nContent-Length: {}", body.len());
+    write!(stream, "HTTP/1.1 200 OK\r\n{head}\r\n\r\n{body}").unwrap();
+    // Closing with unread data would reset the connection.
+    stream.read_to_end(&mut Vec::new()).ok();
+}
+
+/// The requests that check Prometheus and its two queries before the load.
+const PREFLIGHT_REQUESTS: usize = 3;
+
+fn start_load(kperf: &Kperf, more: &[&str]) -> Program {
+    let queries = "settle: 0s\nqueries:\n- {name: one, expr: up}\n- {name: two, expr: up, thresholds: ['>= 1']}\n";
+    kperf.write("queries.yaml", queries);
+    let load = ["run", "--plugin", "stale_get", "--sim", "--total", "40"];
+    let outputs = ["--output", "json=r.json", "--output", "junit=r.xml"];
+    kperf.start(&[&load[..], more, &outputs].concat())
+}
+
+fn start_with_prometheus(kperf: &Kperf, responses: usize) -> Program {
+    let server = HangingServer::after(responses);
+    let flags = ["--prometheus", &server.url, "--queries", "queries.yaml"];
+    let mut run = start_load(kperf, &flags);
+    server.wait_until_hanging(&mut run);
+    run
+}
+
+#[test]
+fn sigterm_cancels_prometheus_queries_and_writes_the_report() {
+    let kperf = kperf!();
+    let mut run = start_with_prometheus(&kperf, PREFLIGHT_REQUESTS);
+    signal(run.id(), "TERM");
+    run.end().expect(130);
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["succeeded"], 40);
+    assert_eq!(report["answer"]["outcome"], "interrupted");
+    assert_eq!(report["thresholds"][0]["passed"], false);
+    let skipped = finding(&report, "prometheus/failed").unwrap();
+    assert!(skipped.contains("one, two"), "{skipped}");
+}
+
+#[test]
+fn sigkill_during_prometheus_queries_leaves_an_incomplete_report() {
+    let kperf = kperf!();
+    let mut run = start_with_prometheus(&kperf, PREFLIGHT_REQUESTS);
+    run.until("the provisional report", || {
+        let exists = kperf.path("r.xml").exists();
+        exists.then_some(()).ok_or("no file yet".to_owned())
+    });
+    run.kill();
+    let report = kperf.json("r.json");
+    assert_eq!(report["overall"]["succeeded"], 40);
+    assert_eq!(report["answer"]["outcome"], "incomplete");
+    assert!(report["intervals"].is_array(), "{report:#}");
+    let junit = std::fs::read_to_string(kperf.path("r.xml")).unwrap();
+    assert!(junit.contains("<failure"), "{junit}");
+}
+
+#[test]
+fn sigterm_ends_a_hanging_setup() {
+    let kperf = kperf!();
+    let mut run = start_with_prometheus(&kperf, 0);
+    signal(run.id(), "TERM");
+    run.end().expect(130).says(&["before the run started"]);
+}
+
+#[test]
+fn files_are_written_before_a_hanging_http_output() {
+    let kperf = kperf!();
+    let server = HangingServer::after(0);
+    let output = format!("pushgateway={}", server.url);
+    let mut run = start_load(&kperf, &["--output", &output]);
+    server.wait_until_hanging(&mut run);
+    assert_eq!(kperf.json("r.json")["answer"]["outcome"], "measured");
+    signal(run.id(), "TERM");
+    run.end().expect(6).says(&["output pushgateway"]);
+}
+
+#[test]
+fn sigkill_ends_the_command_of_an_incident_and_its_children() {
+    let kperf = kperf!();
+    let reads = json!({"name": "reads", "rate": 5, "requests": [
+        {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
+    ]});
+    // The child ignores SIGTERM, and is not a direct child of the run.
+    let script = "trap '' TERM; sleep 300 & echo $$! $$KUBECONFIG >started.tmp; mv started.tmp started; wait";
+    let incident = json!({"incident": "a command", "times": {"before": "8s", "during": "300s"}, "quiet": [reads],
+        "happens": [{"name": "command", "command": ["sh", "-c", script]}]});
+    kperf.write("incident.yaml", &incident.to_string());
+    let mut run = kperf.start(&["run", "incident.yaml", "--sim", "--allow", "sh"]);
+    let started = run.until("the command runs", || {
+        std::fs::read_to_string(kperf.path("started")).map_err(|error| error.to_string())
+    });
+    let (child, kubeconfig) = started.trim().split_once(' ').unwrap();
+    assert!(Path::new(kubeconfig).exists());
+    run.kill();
+    eventually("the child and the credentials are gone", || {
+        let status = std::fs::read_to_string(format!("/proc/{child}/stat")).unwrap_or_default();
+        let is_gone = status.is_empty() || status.contains(") Z ");
+        let is_clean = is_gone && !Path::new(kubeconfig).exists();
+        is_clean.then_some(()).ok_or(status)
+    });
+}

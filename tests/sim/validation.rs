@@ -1,0 +1,114 @@
+//! `validate`, `--dry-run` and the run reject the same files, before anything is created.
+
+use kperf_tests::{Kperf, SimServer, kperf};
+use serde_json::{Value, json};
+
+fn incident() -> Value {
+    let list = json!([{"shares": 1, "quorumList": {"version": "v1", "resource": "configmaps"}}]);
+    let manifest = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-$index", "namespace": "$namespace"}});
+    json!({
+        "incident": "lists",
+        "objects": [{"count": 20, "rate": 0, "manifest": manifest}],
+        "quiet": [{"name": "reads", "rate": 5, "client": 5, "limits": [], "requests": list}],
+        "happens": [{"name": "storm", "rate": 20, "client": 4, "requests": list}],
+    })
+}
+
+fn write_incident(kperf: &Kperf, pointer: &str, value: Value) {
+    let mut incident = incident();
+    *incident.pointer_mut(pointer).unwrap() = value;
+    kperf.write("incident.yaml", &incident.to_string());
+}
+
+#[track_caller]
+fn assert_rejected(kperf: &Kperf, words: &[&str], expected: &str) {
+    let ran = kperf.run(words).expect(2);
+    let output = format!("{}{}", ran.stdout, ran.stderr);
+    assert!(output.contains(expected), "{words:?}: {output}");
+}
+
+#[track_caller]
+fn assert_run_rejected(kperf: &Kperf, sim: &SimServer, expected: &str) {
+    let run = ["run", "incident.yaml", "--kubeconfig", sim.kubeconfig()];
+    assert_rejected(kperf, &run, expected);
+    let log = std::fs::read_to_string(kperf.path("audit.log")).unwrap();
+    assert!(!log.contains(r#""verb":"create""#), "{expected}: {log}");
+}
+
+#[test]
+fn invalid_incident_is_rejected_before_any_write() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&["--audit-log", "audit.log"]);
+    let misspelt = json!([{"shares": 1, "quorumLst": {"version": "v1", "resource": "pods"}}]);
+    let bad_config = json!([{"shares": 1, "quorumGet": {"version": "v1", "resource": "pods"}}]);
+    for (pointer, value, expected) in [
+        ("/happens/0/requests", misspelt.clone(), "quorumLst"),
+        ("/quiet/0/requests", misspelt, "quorumLst"),
+        ("/happens/0/requests", bad_config, "happens[0]"),
+        ("/happens/0/rate", json!(-20), "happens[0]"),
+        ("/quiet/0/client", json!(-1), "quiet[0]"),
+        ("/quiet/0/limits", json!(["p99 <"]), "quiet[0].limits"),
+        ("/objects/0/rate", json!(-1), "objects[0].rate"),
+        ("/objects/0/count", json!(1_000_000_000), "disposable"),
+        ("/objects/0/manifest/kind", json!(""), "objects[0].manifest"),
+        ("/objects/0/manifest/metadata/name", json!("c"), "$index"),
+        ("/happens/0", json!({"name": "a", "command": []}), "command"),
+    ] {
+        write_incident(&kperf, pointer, value);
+        assert_rejected(&kperf, &["validate", "incident.yaml"], expected);
+        let dry_run = ["run", "incident.yaml", "--dry-run", "--sim"];
+        assert_rejected(&kperf, &dry_run, expected);
+        assert_run_rejected(&kperf, &sim, expected);
+    }
+}
+
+#[test]
+fn run_checks_commands_and_kinds_before_any_write() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&["--audit-log", "audit.log"]);
+    let command = json!({"name": "restart", "command": ["./restart"]});
+    write_incident(&kperf, "/happens/0", command);
+    // `validate` cannot know the flags of the run.
+    let validated = kperf.run(&["validate", "incident.yaml"]).expect(0);
+    assert!(validated.stdout.contains("--allow"), "{validated:?}");
+    assert_run_rejected(&kperf, &sim, "--allow ./restart");
+    let allowed = ["run", "incident.yaml", "--sim", "--allow", "./restart"];
+    assert_rejected(&kperf, &allowed, "not found");
+
+    write_incident(&kperf, "/objects/0/manifest/kind", json!("ConfigMapp"));
+    assert_run_rejected(&kperf, &sim, "ConfigMapp");
+}
+
+#[test]
+fn validate_rejects_what_a_runner_group_cannot_run() {
+    let kperf = kperf!();
+    let group = |body_bytes: usize| {
+        let body = json!({"data": {"a": "x".repeat(body_bytes)}}).to_string();
+        let patch = json!({"version": "v1", "resource": "configmaps", "namespace": "default", "name": "c",
+            "keySpaceSize": 1, "patchType": "merge", "body": body});
+        let spec = json!({"total": 1, "requests": [{"shares": 1, "patch": patch}]});
+        json!({"count": 1, "loadProfile": {"version": 1, "specs": [spec]}})
+    };
+    kperf.write("group.yaml", &group(10).to_string());
+    kperf.run(&["validate", "group.yaml"]).expect(0);
+
+    kperf.write("group.yaml", &group(1 << 20).to_string());
+    assert_rejected(&kperf, &["validate", "group.yaml"], "KiB");
+    let run = ["rg", "run", "--local", "1", "--sim", "--runnergroup"];
+    assert_rejected(&kperf, &[&run[..], &["group.yaml"]].concat(), "KiB");
+
+    let mut with_owner = group(10);
+    with_owner["ownerReference"] = "not-a-reference".into();
+    kperf.write("group.yaml", &with_owner.to_string());
+    assert_rejected(&kperf, &["validate", "group.yaml"], "ownerReference");
+}
+
+#[test]
+fn search_rejects_an_invalid_profile_in_a_dry_run() {
+    let kperf = kperf!();
+    let get = json!({"shares": 1, "quorumGet": {"version": "v1", "resource": "pods"}});
+    let profile = json!({"version": 1, "specs": [{"requests": [get]}]});
+    kperf.write("profile.yaml", &profile.to_string());
+    let search = ["search", "profile.yaml", "--sim", "--dry-run"];
+    assert_rejected(&kperf, &search, "name");
+}
