@@ -286,9 +286,9 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         ),
         (
             measurement(
-                "{method: WaitForControlledPodsRunning, identifier: x, params: {action: start, apiVersion: v1, kind: Pod}}",
+                "{method: WaitForControlledPodsRunning, identifier: x, params: {action: start, apiVersion: v1}}",
             ),
-            &["pods of a `Pod` cannot be waited for", "StatefulSet"],
+            &["kind"],
         ),
         (
             measurement("{method: Sleep, identifier: x, params: {duration: 5}}"),

@@ -13,15 +13,20 @@ use serde_json::{Map, Value};
     {
         "name": "kube-burner configuration", "keys": ["jobs"], "file": "config",
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
+        "working_directory": "workingDirectory",
     },
     {
         "name": "kube-burner configuration without jobs", "keys": ["global"], "file": "config",
         "environment": {"into": "environment"}, "variables": "variables", "paths": "set",
+        "working_directory": "workingDirectory",
     },
 ]))]
 pub struct Config {
-    /// kube-burner's configuration file; templates are relative to its folder.
+    /// kube-burner's configuration file; templates are relative to its directory or to `workingDirectory`.
     pub config: String,
+    /// The directory in which kube-burner would be started. `run FILE` sets it to the working directory.
+    #[serde(default)]
+    pub working_directory: Option<String>,
     /// A file with variables for the templates, YAML or JSON, like kube-burner's `--user-data`.
     #[serde(default)]
     pub user_data: Option<String>,

@@ -279,8 +279,15 @@ impl<'a> Execution<'a> {
         // Conflicts, such as those of quotas, have the same status as objects that exist.
         if changes::errors_of(outcome, "already-exists") < outcome.failed {
             self.problems.add("creation-failed", message);
-        } else if self.told.insert(message.clone()) {
-            run::report_finding("warning", "already-there", &message);
+        } else {
+            self.warn_once("already-there", message);
+        }
+    }
+
+    pub(crate) fn warn_once(&mut self, code: &str, message: String) {
+        if !self.told.contains(&message) {
+            run::report_finding("warning", code, &message);
+            self.told.insert(message);
         }
     }
 }

@@ -41,6 +41,13 @@ pub(crate) fn grants() -> impl Iterator<Item = String> {
     all.map(|subresource| format!("update:*/{subresource}.subresources.kubevirt.io"))
 }
 
+pub(crate) fn changes_run_state(object: &Object) -> bool {
+    matches!(
+        &*object.kube_virt_op,
+        "start" | "stop" | "restart" | "pause" | "unpause"
+    )
+}
+
 /// Checks the variables of `inputVars`, which are the options of an operation. The error comes with the key.
 pub(crate) fn check(object: &Object) -> Result<(), (String, String)> {
     if !object.kube_virt_op.ends_with("-volume") {

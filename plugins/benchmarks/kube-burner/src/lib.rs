@@ -45,6 +45,7 @@ mod others;
 mod pace;
 mod preload;
 mod profiles;
+mod search_path;
 mod source;
 mod status_path;
 mod steps;
@@ -59,6 +60,7 @@ pub use template::ObjectTemplate;
 
 use kperf_sdk::benchmark::prelude::*;
 use profiles::Profiles;
+use search_path::SearchPath;
 
 struct KubeBurner;
 
@@ -85,8 +87,9 @@ impl Benchmark for KubeBurner {
         for note in &source.file.not_measured() {
             run::report_finding("warning", "not-measured", note);
         }
-        let folder = workload::paths::directory_of(&config.config);
-        let mut profiles = Profiles::read(&source.file, folder, &|path| run::read_file(path))?;
+        let search_path = SearchPath::new(&config);
+        let mut profiles =
+            Profiles::read(&source.file, &search_path, &|path| run::read_file(path))?;
         profiles.environment = config.environment;
         profiles.check()?;
         if context.dry_run {

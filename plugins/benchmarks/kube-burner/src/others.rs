@@ -1,5 +1,7 @@
 //! Jobs that handle existing objects: delete, patch, read, and KubeVirt's operations.
 
+use std::collections::BTreeSet;
+
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, manifest};
 
@@ -36,24 +38,27 @@ fn one_after_the_other(execution: &mut Execution<'_>, work: Work<'_>) -> Result<
     let deletes = job.job_type == "delete";
     let iterations = if deletes { 1 } else { job.job_iterations };
     for iteration in 0..iterations {
-        let mut began = Vec::with_capacity(job.objects.len());
+        let mut applied = Vec::with_capacity(job.objects.len());
         for (index, object) in job.objects.iter().enumerate() {
             let found = find(execution, work, object)?;
-            let began_ns = begin(execution, object)?;
-            began.push(began_ns);
-            operate(execution, work, index, &found, iteration..iteration + 1)?;
+            let entry = apply(
+                execution,
+                work,
+                (index, object),
+                &found,
+                iteration..iteration + 1,
+            )?;
             if job.object_wait {
-                wait(execution, work, object, began_ns)?;
+                wait(execution, work, &entry, &[])?;
             }
+            applied.push(entry);
             if deletes && job.wait_for_deletion {
                 found.wait_none_left(job, &mut execution.problems)?;
             }
             pause("wait between objects", job.object_delay.ns)?;
         }
         if job.wait_when_finished && !deletes {
-            for (object, began_ns) in job.objects.iter().zip(began) {
-                wait(execution, work, object, began_ns)?;
-            }
+            wait_for_all(execution, work, &applied)?;
         }
         pause("wait between iterations", job.job_iteration_delay.ns)?;
     }
@@ -66,15 +71,11 @@ fn all_at_once(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Fail
     let objects = job.objects.iter();
     let found = objects.map(|object| find(execution, work, object));
     let found = found.collect::<Result<Vec<_>, _>>()?;
-    let mut began = Vec::with_capacity(job.objects.len());
-    for (index, (object, found)) in job.objects.iter().zip(&found).enumerate() {
-        began.push(begin(execution, object)?);
-        operate(execution, work, index, found, 0..job.job_iterations)?;
+    let mut applied = Vec::with_capacity(job.objects.len());
+    for (entry, found) in job.objects.iter().enumerate().zip(&found) {
+        applied.push(apply(execution, work, entry, found, 0..job.job_iterations)?);
     }
-    for (object, began_ns) in job.objects.iter().zip(began) {
-        wait(execution, work, object, began_ns)?;
-    }
-    Ok(())
+    wait_for_all(execution, work, &applied)
 }
 
 /// Finds objects. kube-burner's client counts the list in the job's pace.
@@ -83,8 +84,51 @@ fn find(execution: &mut Execution<'_>, work: Work<'_>, object: &Object) -> Resul
     let found = Found::by(&kind_of(work, object), &object.selector())?;
     if let Err(unknown) = &found.tracker {
         note_unknown_kind(work.job, unknown, &mut execution.problems);
+    } else if found.objects.is_empty() {
+        let job = work.job;
+        let message = format!(
+            "{} job {}: no {} matches the labelSelector `{}`",
+            job.job_type,
+            job.name,
+            found.kind.kind,
+            object.selector()
+        );
+        execution.warn_once("no-match", message);
     }
     Ok(found)
+}
+
+/// An entry of `objects` whose requests have been sent.
+struct Applied<'a> {
+    object: &'a Object,
+    began_ns: u64,
+    /// Number of operations that failed.
+    failed: u64,
+    /// Namespaces and names of the VMs whose run state the entry changes.
+    state_changes: BTreeSet<(String, String)>,
+}
+
+fn apply<'a>(
+    execution: &mut Execution<'_>,
+    work: Work<'_>,
+    (index, object): (usize, &'a Object),
+    found: &Found,
+    iterations: std::ops::Range<u64>,
+) -> Result<Applied<'a>, Failure> {
+    let began_ns = begin(execution, object)?;
+    let failed = operate(execution, work, index, found, iterations)?;
+    let targets = found
+        .objects
+        .iter()
+        .filter(|_| kubevirt::changes_run_state(object));
+    Ok(Applied {
+        object,
+        began_ns,
+        failed,
+        state_changes: targets
+            .map(|target| (target.namespace.clone(), target.name.clone()))
+            .collect(),
+    })
 }
 
 /// The time from which changes of the objects count as those of the operation.
@@ -110,16 +154,17 @@ pub(crate) fn kind_of(work: Work<'_>, object: &Object) -> manifest::Kind {
     }
 }
 
+/// Returns the number of operations that failed.
 fn operate(
     execution: &mut Execution<'_>,
     work: Work<'_>,
     index: usize,
     found: &Found,
     iterations: std::ops::Range<u64>,
-) -> Result<(), Failure> {
+) -> Result<u64, Failure> {
     let (job, run_id) = (work.job, execution.run_id);
     let Some(object) = job.objects.get(index) else {
-        return Ok(());
+        return Ok(0);
     };
     let kind = &found.kind;
     let what = match &*job.job_type {
@@ -163,19 +208,42 @@ fn operate(
             execution.namespaces.forget(&object.name);
         }
     }
+    Ok(outcome.failed + unfit.len() as u64)
+}
+
+fn wait_for_all(
+    execution: &mut Execution<'_>,
+    work: Work<'_>,
+    mut applied: &[Applied<'_>],
+) -> Result<(), Failure> {
+    while let Some((entry, later)) = applied.split_first() {
+        wait(execution, work, entry, later)?;
+        applied = later;
+    }
     Ok(())
 }
 
+/// `later` are the entries that were applied after `entry`. A VM that they have unpaused or stopped, for example, will never
+/// reach the condition of `entry` again.
 fn wait(
     execution: &mut Execution<'_>,
     work: Work<'_>,
-    object: &Object,
-    began_ns: u64,
+    entry: &Applied<'_>,
+    later: &[Applied<'_>],
 ) -> Result<(), Failure> {
+    let object = entry.object;
     let mut awaited = Awaited::of(object, kind_of(work, object), execution.run_id)?;
     if work.job.job_type == "kubevirt" && object.wait_options.custom_status_paths.is_empty() {
-        let began_unix_us = execution.start_unix_us + began_ns / 1000;
-        awaited = awaited.map(|awaited| kubevirt::awaited(object, awaited, began_unix_us));
+        let began_unix_us = execution.start_unix_us + entry.began_ns / 1000;
+        awaited = awaited.map(|awaited| Awaited {
+            excluded: later
+                .iter()
+                .flat_map(|later| &later.state_changes)
+                .cloned()
+                .collect(),
+            tolerated: entry.failed,
+            ..kubevirt::awaited(object, awaited, began_unix_us)
+        });
     }
     match awaited {
         Some(awaited) => awaited.wait(work.job, &mut execution.problems),

@@ -9,10 +9,7 @@ use go_template::{Functions, RenderOptions, Template};
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, invalid, label, manifest};
 
-use crate::{
-    file::File,
-    source::{ReadFile, beside},
-};
+use crate::{file::File, search_path::SearchPath, source::ReadFile};
 
 /// Between two looks at an expression; kube-burner's default.
 const STEP_S: u64 = 30;
@@ -71,7 +68,7 @@ pub(crate) struct Profiles {
 impl Profiles {
     pub(crate) fn read(
         file: &File,
-        folder: &str,
+        search_path: &SearchPath,
         read_file: ReadFile<'_>,
     ) -> Result<Self, Failure> {
         let mut profiles = Self::default();
@@ -86,7 +83,7 @@ impl Profiles {
                 continue;
             }
             profiles.names.push(name.clone());
-            let Ok(text) = beside(folder, name, read_file) else {
+            let Ok(text) = search_path.read(name, read_file) else {
                 profiles.missing.push(name.clone());
                 continue;
             };

@@ -12,13 +12,14 @@ use kperf_sdk::{
     benchmark::{RunContext, run},
 };
 use serde_json::{Map, Value};
-use workload::{invalid, key_twice, paths, unread};
+use workload::{invalid, key_twice, unread};
 use yaml::{Node, Rules};
 
 use crate::{
     check,
     config::Config,
     file::{File, Job},
+    search_path::SearchPath,
     template::ObjectTemplate,
 };
 
@@ -125,7 +126,10 @@ pub fn read(
     notes.extend(unread(given(), &template.variables(given())).map(|unread| {
         format!("{unread}; values of the file are set by their paths, such as jobs.0.qps")
     }));
-    let (templates, missing) = templates(&file, path, &functions, read_file)?;
+    let search_path = SearchPath::new(config);
+    let (templates, missing) = templates(&file, &search_path, &functions, read_file)?;
+    let names = referenced_files(&file).into_iter();
+    notes.extend(names.filter_map(|name| search_path.ambiguity(name, read_file)));
     let all = || templates.iter().flatten().flatten();
     notes.extend(all().filter_map(ObjectTemplate::key_twice));
     notes.extend(all().filter_map(ObjectTemplate::more_documents));
@@ -142,6 +146,17 @@ pub fn read(
         missing,
         report_objects: config.report_objects,
     })
+}
+
+/// The names of all templates and profiles in a configuration.
+fn referenced_files(file: &File) -> BTreeSet<&String> {
+    let objects = file.jobs.iter().flat_map(|job| &job.objects);
+    let endpoints = file.metrics_endpoints.iter().flatten();
+    objects
+        .map(|object| &object.object_template)
+        .chain(&file.global.function_templates)
+        .chain(endpoints.flat_map(|endpoint| endpoint.alerts.iter().chain(&endpoint.metrics)))
+        .collect()
 }
 
 /// A warning for each expression whose variable is empty because its name stands nowhere: the host tells only those
@@ -184,9 +199,12 @@ fn functions(
         environment: Arc::new(config.environment.clone()),
         unknown: Arc::clone(unknown),
     };
-    let folder = paths::directory_of(&config.config).to_owned();
-    let read =
-        move |name: &str| beside(&folder, name, read_file).map_err(|failure| failure.message);
+    let search_path = SearchPath::new(config);
+    let read = move |name: &str| {
+        search_path
+            .read(name, read_file)
+            .map_err(|failure| failure.message)
+    };
     kube_burner::functions(&outside, Arc::new(read))
 }
 
@@ -201,7 +219,9 @@ fn variables(
     let environment = environment.map(|(name, text)| (name.clone(), Value::from(text.as_str())));
     let mut variables: Map<String, Value> = environment.collect();
     if let Some(path) = &config.user_data {
-        let text = read_file(path)?;
+        let in_working_directory = SearchPath::new(config).in_working_directory(path);
+        let text = read_file(path)
+            .or_else(|failure| read_file(&in_working_directory).map_err(|_| failure))?;
         no_key_twice("userData", path, &text)?;
         let given = Node::first(&text, Rules::Go).and_then(|document| document.value());
         match given.map_err(|why| invalid("userData", format!("{path} is not YAML: {why}")))? {
@@ -267,38 +287,18 @@ fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads a file that is named from the configuration's folder, or without its folder `templates`, like some in kube-burner's
-/// own examples, or from a folder above, in which kube-burner would be started.
-pub(crate) fn beside(folder: &str, name: &str, read_file: ReadFile<'_>) -> Result<String, Failure> {
-    if name.starts_with('/') {
-        return read_file(name);
-    }
-    read_file(&paths::join(folder, name)).or_else(|error| {
-        let own = folder.rsplit('/').next().unwrap_or_default();
-        let rooted = format!("/{name}");
-        let from_above = rooted.rsplit_once(&format!("/{own}/"));
-        let in_templates = format!("templates/{name}");
-        let mut others = [&*in_templates]
-            .into_iter()
-            .chain(from_above.map(|(_, rest)| rest));
-        let text = others.find_map(|name| read_file(&paths::join(folder, name)).ok());
-        text.ok_or(error)
-    })
-}
-
 /// Reads the templates of each job's objects. Also returns a sentence for each patch without a file.
 type Templates = (Vec<Vec<Option<ObjectTemplate>>>, Vec<String>);
 
 fn templates(
     file: &File,
-    path: &str,
+    search_path: &SearchPath,
     functions: &Functions,
     read_file: ReadFile<'_>,
 ) -> Result<Templates, Failure> {
-    let folder = paths::directory_of(path);
     let mut blocks = Vec::new();
     for name in &file.global.function_templates {
-        blocks.push((name.as_str(), beside(folder, name, read_file)?));
+        blocks.push((name.as_str(), search_path.read(name, read_file)?));
     }
     let mut missing = Vec::new();
     let mut templates = Vec::new();
@@ -310,7 +310,7 @@ fn templates(
                 continue;
             }
             let name = &object.object_template;
-            let template = match text_of(job, folder, name, read_file)? {
+            let template = match text_of(job, search_path, name, read_file)? {
                 Some(text) => {
                     let template = ObjectTemplate::new(name, &text, functions, job, object)?;
                     Some(template.with_blocks(&blocks)?)
@@ -333,7 +333,7 @@ fn templates(
 /// `None` if the object needs no template, or is a patch without a file.
 fn text_of(
     job: &Job,
-    folder: &str,
+    search_path: &SearchPath,
     name: &str,
     read_file: ReadFile<'_>,
 ) -> Result<Option<String>, Failure> {
@@ -344,7 +344,7 @@ fn text_of(
         }
         return Ok(None);
     }
-    match beside(folder, name, read_file) {
+    match search_path.read(name, read_file) {
         Err(failure) if job.job_type == "patch" && failure.code == "not-found" => Ok(None),
         text => text.map(Some),
     }

@@ -144,6 +144,10 @@ pub(crate) struct Awaited {
     selector: String,
     /// Only objects in these namespaces count; `None` = in all.
     pub(crate) namespaces: Option<BTreeSet<String>>,
+    /// Namespaces and names of objects that do not count.
+    pub(crate) excluded: BTreeSet<(String, String)>,
+    /// Number of objects that need not become ready, because their operation failed.
+    pub(crate) tolerated: u64,
     pub(crate) checks: Vec<Check>,
     /// A field with a time, and the earliest time that counts.
     pub(crate) since: Option<(&'static str, String)>,
@@ -186,6 +190,8 @@ impl Awaited {
             kind,
             selector: format!("{RUN_LABEL}={run_id}{labels}"),
             namespaces: None,
+            excluded: BTreeSet::new(),
+            tolerated: 0,
             checks,
             since: None,
         }))
@@ -224,7 +230,7 @@ impl Awaited {
         loop {
             let (ready, all) = self.count(&tracker, &paths);
             run::progress(&what, ready, all);
-            if ready == all {
+            if ready + self.tolerated >= all {
                 return Ok(());
             }
             if run::now_ns() >= deadline {
@@ -262,6 +268,9 @@ impl Awaited {
         let is_within = |object: &Tracked| {
             let names = self.namespaces.as_ref();
             names.is_none_or(|names| names.contains(&object.namespace))
+                && !self
+                    .excluded
+                    .contains(&(object.namespace.clone(), object.name.clone()))
         };
         let objects = workload::tracked::objects(tracker);
         for object in objects.filter(|object| !is_gone(object) && is_within(object)) {

@@ -79,23 +79,6 @@ impl Default for Config {
     }
 }
 
-/// Labels that tell samples of one metric apart. As part of the grouping key they would replace the samples' own values,
-/// and the samples would collide.
-const OWN_LABELS: [&str; 12] = [
-    "series",
-    "phase",
-    "result",
-    "class",
-    "event",
-    "verdict",
-    "severity",
-    "distribution",
-    "threshold",
-    "unit",
-    "le",
-    "quantile",
-];
-
 impl Config {
     /// Checks what the schema cannot express.
     pub(crate) fn validate(&self) -> Result<(), Failure> {
@@ -118,13 +101,6 @@ impl Config {
                     key,
                     "grouping.job is set by `job`; leave it out here",
                 ));
-            }
-            // Labels of runs, series and metrics get the prefix `label_`.
-            if OWN_LABELS.contains(&name.as_str()) || name.starts_with("label_") {
-                let message = format!(
-                    "grouping.{name} would overwrite the label `{name}` of the samples; choose another name"
-                );
-                return Err(Failure::invalid_config(key, message));
             }
         }
         let ascending = self

@@ -43,6 +43,11 @@ impl Labels {
         Self::default()
     }
 
+    fn get(&self, name: &str) -> Option<&str> {
+        let label = self.0.iter().find(|(key, _)| key == name);
+        label.map(|(_, value)| value.as_str())
+    }
+
     /// Adds one of our own labels.
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
         if !value.is_empty() {
@@ -123,6 +128,37 @@ impl Exposition {
         &mut family.samples
     }
 
+    /// Renames the labels whose values the gateway would overwrite with those of `grouping`. The prefix is `exported_`, as
+    /// in Prometheus. Returns the new names by the old ones.
+    pub(crate) fn rename_colliding_labels(
+        &mut self,
+        grouping: &BTreeMap<String, String>,
+    ) -> BTreeMap<String, String> {
+        let mut renames = BTreeMap::new();
+        for (name, value) in grouping
+            .iter()
+            .filter(|(name, _)| self.grouping.contains(*name))
+        {
+            let mut renamed = format!("exported_{name}");
+            while grouping.contains_key(&renamed) {
+                renamed.insert_str(0, "exported_");
+            }
+            for family in self.families.values_mut() {
+                let collided = match &mut family.samples {
+                    Samples::Counter(samples) => rename_label(samples, (name, value), &renamed),
+                    Samples::Gauge(samples) => rename_label(samples, (name, value), &renamed),
+                    Samples::Histogram(samples) | Samples::Summary(samples) => {
+                        rename_label(samples, (name, value), &renamed)
+                    }
+                };
+                if collided {
+                    renames.insert(name.clone(), renamed.clone());
+                }
+            }
+        }
+        renames
+    }
+
     pub(crate) fn text(&self) -> String {
         let mut text = String::new();
         for (name, family) in &self.families {
@@ -131,6 +167,25 @@ impl Exposition {
         }
         text
     }
+}
+
+/// Renames a label of a family, unless no sample has it or all have the grouping value. Returns true if it was renamed.
+fn rename_label<T>(
+    samples: &mut BTreeMap<Labels, T>,
+    (name, value): (&str, &str),
+    renamed: &str,
+) -> bool {
+    let values = || samples.keys().map(|labels| labels.get(name));
+    if values().all(|own| own.is_none()) || values().all(|own| own == Some(value)) {
+        return false;
+    }
+    for (mut labels, sample) in std::mem::take(samples) {
+        for (key, _) in labels.0.iter_mut().filter(|(key, _)| key == name) {
+            renamed.clone_into(key);
+        }
+        samples.insert(labels, sample);
+    }
+    true
 }
 
 impl Family {

@@ -6,6 +6,7 @@
 //!
 //! A failed push during the run is a warning (the next one brings more), the last one is a failure of the exporter.
 
+mod collisions;
 mod config;
 mod exposition;
 mod grouping;
@@ -38,9 +39,13 @@ impl Exporter for Pushgateway {
             return Err(Failure::new("wrong-kind", message)
                 .hint("next", "use `--output pushgateway=http://HOST:9091`"));
         }
+        let is_url = context.sink_kind == "http";
+        if is_url {
+            collisions::check(&config, &context)?;
+        }
         Ok(Self {
             path: grouping::path(&config.job, &config.grouping),
-            is_url: context.sink_kind == "http",
+            is_url,
             sink: context.sink,
             run_id: context.run_id,
             config,
@@ -56,7 +61,8 @@ impl Exporter for Pushgateway {
         for interval in &batch {
             totals::add_interval(&mut self.so_far, interval, &bounds)?;
         }
-        let exposition = metrics::in_progress(&self.run_id, &self.so_far, &self.config);
+        let mut exposition = metrics::in_progress(&self.run_id, &self.so_far, &self.config);
+        exposition.rename_colliding_labels(&self.config.grouping);
         // Do not retry: after a retry there would be newer results to push.
         if let Err(failure) = self.push(&exposition, false) {
             kperf_sdk::warn!("the results so far were not pushed: {}", failure.message);
@@ -73,8 +79,13 @@ impl Exporter for Pushgateway {
             );
         }
         let totals = totals::of_phases(&whole.phases, &bounds)?;
-        let exposition = metrics::finished(&whole, &totals, &self.config, &bounds)?;
+        let mut exposition = metrics::finished(&whole, &totals, &self.config, &bounds)?;
         if self.is_url {
+            for (name, renamed) in exposition.rename_colliding_labels(&self.config.grouping) {
+                kperf_sdk::warn!(
+                    "grouping.{name} collides with the label `{name}` of some samples, which is pushed as `{renamed}`"
+                );
+            }
             self.push(&exposition, true)
         } else {
             sink::write(&self.sink, exposition.text().as_bytes())

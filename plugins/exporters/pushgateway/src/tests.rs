@@ -129,15 +129,18 @@ fn summary() -> Report {
     }
 }
 
-fn begun(sink_kind: &str, config: &Value) -> Pushgateway {
-    let context = BeginContext {
+fn context(sink_kind: &str) -> BeginContext {
+    BeginContext {
         run_id: "run-1".to_owned(),
         sink: "gateway".to_owned(),
         sink_kind: sink_kind.to_owned(),
         labels: Vec::new(),
-    };
+    }
+}
+
+fn begun(sink_kind: &str, config: &Value) -> Pushgateway {
     Pushgateway::begin(
-        context,
+        context(sink_kind),
         kperf_sdk::config::parse(&config.to_string()).unwrap(),
     )
     .unwrap()
@@ -522,14 +525,41 @@ fn no_grouping_key_can_replace_a_label_of_a_sample() {
     for name in names {
         let json = json!({"grouping": {&name: "x"}});
         let config: Config = kperf_sdk::config::parse(&json.to_string()).unwrap();
-        if let Err(refused) = config.validate() {
+        if let Err(refused) = Pushgateway::begin(context("http"), config) {
             assert!(refused.message.contains("would overwrite"), "{name}");
             continue;
         }
-        let text = text(&json);
-        assert!(text.contains(&format!("label_{name}=\"")), "{name}");
+        let text = String::from_utf8(delivered(&json).body).unwrap();
+        let is_renamed = |prefix: &str| text.contains(&format!("{prefix}_{name}=\""));
+        assert!(is_renamed("label") || is_renamed("exported"), "{name}");
         for before in ['{', ','] {
             assert!(!text.contains(&format!("{before}{name}=\"")), "{name}");
         }
     }
+}
+
+#[test]
+fn grouping_key_without_collision_leaves_samples_unchanged() {
+    let plain = delivered(&json!({})).body;
+    for (name, value) in [
+        ("label_zone", "x"),
+        ("quantile", "x"),
+        ("label_team", "a/b"),
+    ] {
+        assert_eq!(
+            delivered(&json!({"grouping": {name: value}})).body,
+            plain,
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn renames_label_that_only_some_samples_of_a_family_have() {
+    let grouping = json!({"grouping": {"label_set": "Stateless", "exported_label_set": "x"}});
+    let text = String::from_utf8(delivered(&grouping).body).unwrap();
+    assert!(
+        text.contains(",exported_exported_label_set=\"Stateless\""),
+        "{text}"
+    );
 }

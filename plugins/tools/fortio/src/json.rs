@@ -4,21 +4,39 @@ use std::collections::BTreeMap;
 
 use net_tool::number::go_duration_seconds;
 use net_tool::{ToolError, json::Scan};
-use serde::Deserialize;
+use serde::{Deserialize, de::IgnoredAny};
 
 use crate::Kind;
 use crate::run::{Asked, Run};
 
-/// Only results have a `RunType`, which distinguishes them from log lines.
+/// The fields that distinguish a result from a log line.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Probe {
     run_type: Option<String>,
+    duration_histogram: Option<IgnoredAny>,
+    /// Only HTTP results have `Sizes` and `URL`.
+    sizes: Option<IgnoredAny>,
+    #[serde(rename = "URL")]
+    url: Option<IgnoredAny>,
+}
+
+impl Probe {
+    /// The protocol of the run; `None` if the object is not a result. Versions before April 2018 write no `RunType`,
+    /// and support only HTTP and gRPC.
+    fn into_run_type(self) -> Option<String> {
+        let is_http = self.sizes.is_some() || self.url.is_some();
+        let inferred = if is_http { "HTTP" } else { "gRPC" };
+        self.run_type
+            .or_else(|| self.duration_histogram.map(|_| inferred.to_owned()))
+    }
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Document {
+    /// Absent in the earliest versions.
+    #[serde(default)]
     requested_duration: String,
     #[serde(rename = "ActualQPS")]
     actual_qps: f64,
@@ -59,11 +77,8 @@ struct Percentile {
 pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
     let mut results = Vec::new();
     for object in &found.objects {
-        let probe = serde_json::from_str::<Probe>(object);
-        if let Ok(Probe {
-            run_type: Some(run_type),
-        }) = probe
-        {
+        let probe = serde_json::from_str::<Probe>(object).ok();
+        if let Some(run_type) = probe.and_then(Probe::into_run_type) {
             results.push((run_type, object));
         }
     }

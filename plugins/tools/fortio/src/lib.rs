@@ -1,8 +1,8 @@
 //! Load on TCP and HTTP echo servers by fortio: what to run, and how to read what it wrote.
 //!
 //! The result is the JSON object of `-json -` or, without it, the text meant for people. Both stand among log lines,
-//! which are JSON objects themselves in newer versions. Versions 1.38 and 1.60 are known. fortio exits with 0 even when
-//! every call failed, so what counts is how the calls ended.
+//! which are JSON objects themselves in newer versions. Versions 1.38 and 1.60 are known, and the JSON of versions
+//! without `RunType`. fortio exits with 0 even when every call failed, so what counts is how the calls ended.
 
 mod http;
 mod json;

@@ -241,15 +241,11 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
 /// A sentence if operations failed. As in ClusterLoader2, it is no error if an object to create exists already: a
 /// request that was retried may have created it.
 fn judge(outcome: &BulkOutcome) -> Option<String> {
-    let count = |class| workload::changes::errors_of(outcome, class);
-    let failed = outcome.failed.saturating_sub(count("already-exists"));
+    let existing = workload::changes::errors_of(outcome, "already-exists");
+    let failed = outcome.failed.saturating_sub(existing);
     if failed == 0 {
         return None;
     }
-    let hint = match count("http/500") + count("http/504") {
-        0 => "",
-        _ => " (ClusterLoader2 would have tried again after 500 and 504)",
-    };
     // The messages about objects that exist already come last.
     let messages: Vec<_> = outcome
         .messages
@@ -258,7 +254,7 @@ fn judge(outcome: &BulkOutcome) -> Option<String> {
         .cloned()
         .collect();
     Some(format!(
-        "{failed} of {} operations failed{hint}: {}",
+        "{failed} of {} operations failed: {}",
         outcome.succeeded + outcome.failed,
         messages.join("; ")
     ))

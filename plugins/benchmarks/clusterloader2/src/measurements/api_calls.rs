@@ -13,11 +13,12 @@ use crate::summaries;
 
 /// PromQL filter that leaves out watches and other streams.
 const FILTER: &str = r#"verb!="WATCH", subresource!~"log|exec|portforward|attach|proxy""#;
-/// PromQL conditions for requests that were as fast as Kubernetes promises.
+/// PromQL conditions for requests that were as fast as Kubernetes promises. Prometheus 2 stores `le="1"` and Prometheus 3
+/// `le="1.0"`; a window that spans an upgrade has both.
 const FAST: [&str; 3] = [
-    r#"verb!~"WATCH|LIST", subresource!="proxy", le="1""#,
-    r#"scope!="cluster", verb="LIST", le="5""#,
-    r#"scope="cluster", verb="LIST", le="30""#,
+    r#"verb!~"WATCH|LIST", subresource!="proxy", le=~"1|1[.]0""#,
+    r#"scope!="cluster", verb="LIST", le=~"5|5[.]0""#,
+    r#"scope="cluster", verb="LIST", le=~"30|30[.]0""#,
 ];
 /// Histograms of API servers since 1.26, since 1.23, and before, each with ClusterLoader2's recording rule.
 const HISTOGRAMS: [(&str, &str); 3] = [

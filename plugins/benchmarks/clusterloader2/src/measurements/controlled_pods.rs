@@ -1,25 +1,34 @@
 //! `WaitForControlledPodsRunning`: until controllers have their pods.
 
 mod controller;
+mod owned_pods;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, Selector};
-use crate::cl2::decode::{Fields, invalid};
+use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, Left, Trouble};
 use controller::{CAPTURES, Controller, Tolerance, is_terminating};
+use owned_pods::{OwnedPods, Owner};
 
-/// Kinds whose pods can be waited for.
-const CONTROLLERS: [&str; 6] = [
-    "ReplicationController",
-    "ReplicaSet",
-    "Deployment",
-    "StatefulSet",
-    "DaemonSet",
-    "Job",
-];
+/// True for the kinds of Kubernetes whose status counts their pods. An operator's kind may have one of these names, too.
+fn has_pod_counts(kind: &Kind) -> bool {
+    let group = kind
+        .api_version
+        .split_once('/')
+        .map_or("", |(group, _)| group);
+    matches!(
+        (group, &*kind.kind),
+        ("", "ReplicationController")
+            | (
+                "apps" | "extensions",
+                "ReplicaSet" | "Deployment" | "StatefulSet" | "DaemonSet"
+            )
+            | ("batch", "Job")
+    )
+}
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -54,11 +63,6 @@ impl Task {
 
     fn read_start(fields: &mut Fields<'_>) -> Result<Self, Failure> {
         let kind = fields.required_string("kind")?;
-        if !CONTROLLERS.contains(&&*kind) {
-            let known = CONTROLLERS.join(", ");
-            let message = format!("pods of a `{kind}` cannot be waited for; there are {known}");
-            return Err(invalid(&fields.path_of("kind"), message));
-        }
         let timeout_ns = fields.duration_ns("operationTimeout")?;
         let start = Self::Start {
             kind: Kind::new(fields.required_string("apiVersion")?, kind),
@@ -92,12 +96,22 @@ impl Task {
                 let options = |scope| {
                     let name = "WaitForControlledPodsRunning";
                     let options = execute::Followed::present(name, kind.clone(), scope);
-                    CAPTURES.into_iter().fold(options, TrackerOptions::capture)
+                    let captures: &[&str] = if has_pod_counts(kind) {
+                        &CAPTURES
+                    } else {
+                        &owned_pods::OWNER_CAPTURES
+                    };
+                    captures
+                        .iter()
+                        .fold(options, |options, path| options.capture(*path))
                 };
                 kept.start(|| {
                     Ok(Followed {
                         kind: kind.clone(),
                         objects: execute::Followed::start(selector, namespaces, options)?,
+                        pods: (!has_pod_counts(kind))
+                            .then(|| OwnedPods::start(selector, namespaces))
+                            .transpose()?,
                         timeout_ns: *timeout_ns,
                         tolerance: *tolerance,
                         waits: BTreeMap::new(),
@@ -114,7 +128,9 @@ impl Task {
                 gathered
             }
             Self::Stop => {
-                kept.take()?.objects.stop();
+                let followed = kept.take()?;
+                followed.objects.stop();
+                followed.pods.iter().for_each(OwnedPods::stop);
                 Ok(())
             }
         }
@@ -125,6 +141,8 @@ impl Task {
 pub(crate) struct Followed {
     kind: Kind,
     objects: execute::Followed,
+    /// Pods are watched only if the status of the kind does not count them.
+    pods: Option<OwnedPods>,
     timeout_ns: u64,
     tolerance: Tolerance,
     /// By the controller's uid.
@@ -159,7 +177,15 @@ struct Seen {
     uid: String,
     /// 0 if it is there.
     deleted_ns: u64,
-    controller: Controller,
+    generation: u64,
+    /// The values of [`CAPTURES`], or of [`owned_pods::OWNER_CAPTURES`] if pods are watched.
+    captures: Vec<String>,
+}
+
+impl Seen {
+    fn controller(&self) -> Controller {
+        Controller::new(&self.captures)
+    }
 }
 
 impl Followed {
@@ -188,8 +214,9 @@ impl Followed {
         let seen = self.seen();
         let now_ns = run::now_ns();
         let until_ns = self.end_of_wait(now_ns);
+        let pods = self.pods.as_ref().map(OwnedPods::by_owner);
         for object in seen.iter().filter(|object| object.deleted_ns == 0) {
-            let generation = object.controller.generation;
+            let generation = object.generation;
             let begun = || Wait {
                 generation,
                 until_ns,
@@ -201,7 +228,13 @@ impl Followed {
                 *wait = begun();
             }
             if let State::Waiting(_) = wait.state {
-                let shortfall = object.controller.shortfall(&self.kind.kind, self.tolerance);
+                let shortfall = match &pods {
+                    Some(pods) => Owner::new(&self.kind.kind, &object.captures)
+                        .shortfall(pods.of(&object.uid), self.tolerance),
+                    None => object
+                        .controller()
+                        .shortfall(&self.kind.kind, self.tolerance),
+                };
                 wait.state = match shortfall {
                     None => State::Done,
                     Some(why) if now_ns >= wait.until_ns => State::TimedOut(why),
@@ -243,10 +276,13 @@ impl Followed {
         if let Some(left) = Left::of(&late, there, &format!("{kind}s lacked pods")) {
             return Err(Trouble::Step(format!("timed out; {}", left.why)));
         }
+        if let Some(pods) = &self.pods {
+            return self.wait_for_orphans(pods, &seen, execution).await;
+        }
         // Servers say for some kinds only how many pods are terminating. With a tolerance, these may stay.
         if execution.shared.may_terminate.get() && self.tolerance.missing_pods == 0 {
             for object in seen.iter().filter(|object| object.deleted_ns == 0) {
-                let is_told = object.controller.terminating(&kind).is_some();
+                let is_told = object.controller().terminating(&kind).is_some();
                 let wait = self.waits.get(&object.uid);
                 let Some(wait) = wait.filter(|wait| !is_told && !wait.is_clean) else {
                     continue;
@@ -275,6 +311,37 @@ impl Followed {
         Ok(())
     }
 
+    /// Waits until the pods of deleted owners are gone or have ended.
+    async fn wait_for_orphans(
+        &self,
+        pods: &OwnedPods,
+        owners: &[Seen],
+        execution: &Execution<'_>,
+    ) -> Result<(), Trouble> {
+        let deleted = || owners.iter().filter(|owner| owner.deleted_ns > 0);
+        let Some(last_deleted_ns) = deleted().map(|owner| owner.deleted_ns).max() else {
+            return Ok(());
+        };
+        let timeout_ns = self
+            .end_of_wait(last_deleted_ns)
+            .saturating_sub(run::now_ns());
+        let what = format!("deleted {}s still have pods", self.kind.kind);
+        execution
+            .wait(timeout_ns, |_| {
+                let pods = pods.by_owner();
+                let names: Vec<String> = deleted()
+                    .filter(|owner| {
+                        Owner::DELETED
+                            .shortfall(pods.of(&owner.uid), self.tolerance)
+                            .is_some()
+                    })
+                    .map(|owner| format!("{}/{}", owner.namespace, owner.name))
+                    .collect();
+                Ok(Left::of(&names, deleted().count() as u64, &what))
+            })
+            .await
+    }
+
     fn seen(&self) -> Vec<Seen> {
         let mut seen = Vec::new();
         self.objects.for_each(|object| {
@@ -283,7 +350,8 @@ impl Followed {
                 name: object.name.clone(),
                 uid: object.uid.clone(),
                 deleted_ns: object.stamps.first().map_or(0, |stamp| stamp.received_ns),
-                controller: Controller::new(&object.captures),
+                generation: workload::tracked::capture(object, 0).as_u64().unwrap_or(0),
+                captures: object.captures.clone(),
             });
         });
         seen
@@ -318,9 +386,8 @@ impl Followed {
             .wait(timeout_ns, |_| {
                 let seen = self.seen().into_iter();
                 let seen = seen.filter(|object| object.deleted_ns == 0);
-                let seen: BTreeMap<String, u64> = seen
-                    .map(|object| (object.uid, object.controller.generation))
-                    .collect();
+                let seen: BTreeMap<String, u64> =
+                    seen.map(|object| (object.uid, object.generation)).collect();
                 let is_new =
                     |(uid, generation)| seen.get(uid).is_some_and(|seen| seen >= generation);
                 let is_same = seen.len() == listed.len() && listed.iter().all(is_new);
@@ -346,7 +413,7 @@ impl Followed {
         until_ns: u64,
     ) -> Result<(), Trouble> {
         let kind = &self.kind.kind;
-        let Some(selector) = of.controller.pod_selector(kind) else {
+        let Some(selector) = of.controller().pod_selector(kind) else {
             return Ok(());
         };
         let scope = Scope::namespace(&of.namespace).labels(selector);

@@ -60,7 +60,11 @@ fn profiles_that_are_not_there_are_named() {
     let file =
         json!({"metricsEndpoints": [{"alerts": ["a.yml", ""], "metrics": ["m.yml", "gone.yml"]}]});
     let file: File = serde_json::from_value(file).unwrap();
-    let profiles = Profiles::read(&file, "f", &|path| match path {
+    let search_path = SearchPath {
+        directory: "f".to_owned(),
+        working_directory: None,
+    };
+    let profiles = Profiles::read(&file, &search_path, &|path| match path {
         "f/a.yml" => Ok("- {expr: up == 0, description: down}".to_owned()),
         "f/m.yml" => Ok("- {query: up, metricName: up, instant: true}".to_owned()),
         _ => Err(Failure::new("not-found", "")),
@@ -76,7 +80,9 @@ fn profiles_that_are_not_there_are_named() {
 fn a_misspelt_key_does_not_disarm_an_alert() {
     let file = json!({"metricsEndpoints": [{"alerts": ["a.yml"]}]});
     let file: File = serde_json::from_value(file).unwrap();
-    let read = Profiles::read(&file, "", &|_| Ok("- {expr: x, severty: error}".to_owned()));
+    let read = Profiles::read(&file, &SearchPath::default(), &|_| {
+        Ok("- {expr: x, severty: error}".to_owned())
+    });
     let refused = read.unwrap_err().message;
     assert!(
         refused.contains("a.yml: unknown field `severty`"),

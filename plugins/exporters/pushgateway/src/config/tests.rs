@@ -24,8 +24,6 @@ fn mistakes_name_their_key() {
         (r#"{"grouping": {"": "x"}}"#, "grouping."),
         (r#"{"grouping": {"__x": "x"}}"#, "grouping.__x"),
         (r#"{"grouping": {"job": "x"}}"#, "grouping.job"),
-        (r#"{"grouping": {"series": "x"}}"#, "grouping.series"),
-        (r#"{"grouping": {"label_a": "x"}}"#, "grouping.label_a"),
         (r#"{"buckets": []}"#, "buckets"),
         (r#"{"buckets": [0.1, 0.1]}"#, "buckets"),
         (r#"{"buckets": [0.2, 0.1]}"#, "buckets"),

@@ -19,7 +19,7 @@ pub(super) const CAPTURES: [&str; 6] = [
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Controller {
     /// Grows with each change of the specification.
-    pub(super) generation: u64,
+    generation: u64,
     replicas: u64,
     parallelism: u64,
     completions: Option<u64>,

@@ -46,10 +46,14 @@ impl Limits {
             if samples.is_empty() {
                 warn_without_data(&format!("{name} of NegLatency"));
             }
-            let buckets = samples
-                .iter()
-                .map(|one| (value_of(one, "le"), one.value.round() as u64));
-            let buckets: BTreeMap<String, u64> = buckets.collect();
+            let mut buckets: BTreeMap<String, u64> = BTreeMap::new();
+            for sample in &samples {
+                // Prometheus 2 stores `le="16"` and Prometheus 3 `le="16.0"`; a window that spans an upgrade has both.
+                let bound = value_of(sample, "le");
+                let bound = bound.strip_suffix(".0").unwrap_or(&bound);
+                let count = buckets.entry(bound.to_owned()).or_default();
+                *count = count.saturating_add(sample.value.round() as u64);
+            }
             let at_most = |bound: f64| {
                 let bucket = buckets.iter().find(|(le, _)| le.parse() == Ok(bound));
                 bucket.map_or(0.0, |(_, count)| *count as f64)

@@ -1,0 +1,193 @@
+//! Counts the pods of a kind whose status is unknown, such as an operator's.
+//!
+//! The rules are those of ClusterLoader2's `wait_for_controlled_pods.go` and `wait_for_pods.go`: a pod belongs to the object
+//! in its controller reference, the object wants `spec.replicas` pods, and a pod is updated if it matches `spec.template`.
+
+use std::collections::BTreeMap;
+
+use kperf_sdk::benchmark::prelude::*;
+use workload::tracked::capture;
+
+use super::controller::Tolerance;
+use crate::{
+    execute::{Followed, Namespaces},
+    measurements::Selector,
+};
+
+/// Fields that a tracker reads of each owner.
+pub(super) const OWNER_CAPTURES: [&str; 5] = [
+    "/metadata/generation",
+    "/spec/replicas",
+    "/spec/parallelism",
+    "/status/desiredNumberScheduled",
+    "/spec/template/spec",
+];
+
+/// The containers stand for the pod's spec. The whole spec differs from pod to pod, so the tracker could not share it.
+const POD_CAPTURES: [&str; 5] = [
+    "/metadata/ownerReferences",
+    "/metadata/deletionTimestamp",
+    "/status/phase",
+    "/status/conditions/[type=Ready]/status",
+    "/spec/containers",
+];
+
+/// A watch of all pods in the namespaces of a measurement.
+pub(super) struct OwnedPods(Followed);
+
+impl OwnedPods {
+    /// The label and field selectors apply to owners, not to their pods.
+    pub(super) fn start(owners: &Selector, namespaces: &Namespaces) -> Result<Self, Failure> {
+        let selector = Selector {
+            namespace: owners.namespace.clone(),
+            ..Selector::default()
+        };
+        let options = |scope| {
+            let name = "pods of WaitForControlledPodsRunning";
+            let options = Followed::present(name, Kind::new("v1", "Pod"), scope);
+            POD_CAPTURES
+                .into_iter()
+                .fold(options, TrackerOptions::capture)
+        };
+        Followed::start(&selector, namespaces, options).map(Self)
+    }
+
+    pub(super) fn by_owner(&self) -> PodsByOwner {
+        let mut pods: BTreeMap<String, Vec<Pod>> = BTreeMap::new();
+        self.0.for_each_present(|pod| {
+            let references = capture(pod, 0);
+            let mut references = references.as_array().into_iter().flatten();
+            let controller = references.find(|reference| reference["controller"] == true);
+            if let Some(uid) = controller.and_then(|reference| reference["uid"].as_str()) {
+                pods.entry(uid.to_owned()).or_default().push(Pod::new(pod));
+            }
+        });
+        PodsByOwner(pods)
+    }
+
+    pub(super) fn stop(&self) {
+        self.0.stop();
+    }
+}
+
+/// Existing pods by the UID of their controller.
+pub(super) struct PodsByOwner(BTreeMap<String, Vec<Pod>>);
+
+impl PodsByOwner {
+    pub(super) fn of(&self, uid: &str) -> &[Pod] {
+        self.0.get(uid).map_or(&[], Vec::as_slice)
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    Ready,
+    /// Succeeded or failed.
+    Inactive,
+    /// Pending, not ready, or terminating.
+    Other,
+}
+
+#[derive(Debug)]
+pub(super) struct Pod {
+    state: State,
+    /// As JSON, parsed only for a comparison; empty if the tracker had no capacity left for it.
+    containers: String,
+}
+
+impl Pod {
+    fn new(pod: &Tracked) -> Self {
+        let state = match capture(pod, 2).as_str() {
+            _ if !capture(pod, 1).is_null() => State::Other,
+            Some("Running") if capture(pod, 3) == "True" => State::Ready,
+            Some("Succeeded" | "Failed") => State::Inactive,
+            _ => State::Other,
+        };
+        Self {
+            state,
+            containers: pod.captures.get(4).cloned().unwrap_or_default(),
+        }
+    }
+}
+
+/// The pods that an object asks for.
+#[derive(Debug)]
+pub(super) struct Owner {
+    replicas: u64,
+    /// The containers of its pod template; null if it has none.
+    containers: Value,
+}
+
+impl Owner {
+    pub(super) const DELETED: Self = Self {
+        replicas: 0,
+        containers: Value::Null,
+    };
+
+    /// Parses the values of [`OWNER_CAPTURES`].
+    pub(super) fn new(kind: &str, captures: &[String]) -> Self {
+        let value = |index: usize| -> Value {
+            let json = captures.get(index).map_or("", String::as_str);
+            serde_json::from_str(json).unwrap_or_default()
+        };
+        let replicas = match kind {
+            "Job" => value(2),
+            "DaemonSet" => value(3),
+            _ => value(1),
+        };
+        Self {
+            replicas: replicas.as_u64().unwrap_or(0),
+            containers: value(4).get("containers").cloned().unwrap_or_default(),
+        }
+    }
+
+    /// Describes what is missing; `None` if the owner has exactly its pods.
+    pub(super) fn shortfall(&self, pods: &[Pod], tolerance: Tolerance) -> Option<String> {
+        let in_state = |state| pods.iter().filter(move |pod| pod.state == state);
+        let inactive = in_state(State::Inactive).count() as u64;
+        let active = pods.len() as u64 - inactive;
+        let ready = in_state(State::Ready).count() as u64;
+        let updated = in_state(State::Ready)
+            .filter(|pod| tolerance.old_pods || self.is_updated(pod))
+            .count() as u64;
+        let (desired, margin) = (self.replicas, tolerance.missing_pods);
+        let is_complete = active <= desired
+            && updated + margin >= desired
+            && (updated == desired || inactive <= margin);
+        (!is_complete).then(|| {
+            format!(
+                "{ready} of {desired} pods are ready, {updated} of them are updated, {active} exist"
+            )
+        })
+    }
+
+    fn is_updated(&self, pod: &Pod) -> bool {
+        serde_json::from_str(&pod.containers).map_or(true, |containers| {
+            is_derived(&self.containers, &containers, "")
+        })
+    }
+}
+
+/// True if `actual` has every value that `template` sets, as in apimachinery's `DeepDerivative`. `parent` is the key above
+/// both values.
+fn is_derived(template: &Value, actual: &Value, parent: &str) -> bool {
+    match template {
+        Value::Null => true,
+        // The API server rewrites quantities: `0.5` is stored as `500m`.
+        Value::Object(resources) if matches!(parent, "requests" | "limits") => resources
+            .iter()
+            .all(|(name, amount)| quantity::milli(amount) == quantity::milli(&actual[name])),
+        Value::Object(fields) => fields
+            .iter()
+            .all(|(key, value)| is_derived(value, &actual[key], key)),
+        Value::Array(items) => {
+            (items.iter().enumerate()).all(|(index, item)| is_derived(item, &actual[index], parent))
+        }
+        // The API server omits zero values, or replaces them with defaults.
+        zero if *zero == "" || (actual.is_null() && (*zero == false || *zero == 0)) => true,
+        value => value == actual,
+    }
+}
+
+#[cfg(test)]
+mod tests;
