@@ -13,6 +13,7 @@ mod host;
 mod kperf;
 mod load;
 mod nodes;
+mod preview;
 mod prometheus;
 mod reported;
 mod run;
@@ -104,16 +105,17 @@ impl Benchmark {
 
 /// Fails only if nothing was run.
 pub fn run(
-    job: Job,
+    mut job: Job,
     benchmark: Benchmark,
     plugins: Plugins,
     live: &Live,
 ) -> Result<Finished, Failed> {
-    let epoch = Instant::now();
     let stop = Stop::new();
     signals::install(&stop);
     let setup = signals::Setup::start();
-    let mut run = Run::begin(job, None, live)?;
+    let (target, dry_run) = preview::prepare(&mut job, &benchmark, &stop, live)?;
+    let epoch = Instant::now();
+    let mut run = Run::begin(job, target, None, live)?;
     let waiter = Waiter::with_threads(2).or_exit(Exit::Failure)?;
     let _within = waiter.enter();
     let host = Host::begin(&run, benchmark, plugins, &waiter, (epoch, &stop), live)?;
@@ -179,6 +181,9 @@ pub fn run(
     }
     if end.is_bad_config() {
         finished.exit = Exit::Usage;
+    }
+    if let Some(dry_run) = dry_run.filter(|_| end.is_pass()) {
+        dry_run.report(&host, &stop)?;
     }
     Ok(finished)
 }

@@ -3,6 +3,8 @@
 pub mod access;
 pub mod first_look;
 pub mod phases;
+pub mod preview;
+mod protected;
 pub mod run_id;
 pub mod source;
 pub mod specs;

@@ -7,6 +7,7 @@
 //! From the first request on no measurement is lost: whatever fails later, the report is built and delivered.
 
 mod begin;
+mod dry_run;
 mod finish;
 pub mod job;
 mod load;
@@ -14,6 +15,7 @@ pub mod signals;
 
 pub use self::{
     begin::{Run, environment, plugin_uses},
+    dry_run::dry_run_load,
     finish::{Finished, deliver},
     load::{GroupMember, run_load, run_load_with},
 };

@@ -131,6 +131,7 @@ const FOLDERS: [(&str, &[&str]); 2] = [
         "cluster/src",
         &[
             "virtual_nodes",
+            "preview",
             "session",
             "track",
             "server_metrics",

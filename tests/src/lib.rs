@@ -95,6 +95,7 @@ impl Kperf {
             .stdin(Stdio::null())
             .env_remove("KUBECONFIG")
             .env_remove("KUBERNETES_SERVICE_HOST")
+            .env_remove("KPERF_PROTECTED_CONTEXTS")
             .env_remove("RUST_LOG")
             .env("HOME", self.dir.path())
             .env("KPERF_CACHE_DIR", compiled());

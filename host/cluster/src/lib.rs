@@ -3,6 +3,7 @@
 //! | folder | what it does |
 //! | --- | --- |
 //! | [`virtual_nodes`] | node pools and test data; both stay until they are deleted |
+//! | [`preview`] | the existing objects that a run would change, and the permissions that it lacks |
 //! | [`session`] | changes of one run: single ones, bulks at a pace, clean-up by the run's label |
 //! | [`track`] | watches that follow objects through milestones |
 //! | [`server_metrics`] | what an API server says of itself |
@@ -15,6 +16,7 @@
 
 pub mod access;
 pub mod api;
+pub mod preview;
 pub mod server_metrics;
 pub mod session;
 pub mod target;
@@ -29,7 +31,7 @@ pub use session::raw::RawRequest;
 pub use target::as_kubeconfig::as_kubeconfig;
 pub use target::environment::Environment;
 pub use target::error::TargetError;
-pub use target::resolve::{ResolvedTarget, kube_config, resolve};
+pub use target::resolve::{LoadedTarget, ResolvedTarget, kube_config, resolve};
 pub use target::server::ServerFlags;
 pub use target::source::{TargetSource, detect, detect_in};
 pub use track::stamps::{Stamp, Stamps};

@@ -2,12 +2,14 @@
 
 mod bulk;
 pub(super) mod call;
+mod dry_bulk;
 pub(super) mod webhook;
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{
-    RawRequest,
+    Change, Operation, RawRequest,
+    access::grant::Verb,
     api::{ApiFailure, Command, PatchType, Scope as ApiScope},
 };
 use kperf_runtime::{
@@ -18,6 +20,7 @@ use kperf_runtime::{
 };
 use serde_json::Value;
 
+use self::dry_bulk::DryBulk;
 use super::host::{Host, of_api};
 
 fn as_text(object: Result<Value, ApiFailure>) -> Result<String, Failure> {
@@ -39,14 +42,14 @@ fn patch_type(text: &str) -> Result<PatchType, Failure> {
 #[async_trait]
 impl ClusterHost for Host {
     async fn create_namespace(&self, name: String, labels: Vec<Label>) -> Result<(), Failure> {
-        self.may_change()?;
+        self.may_perform(|| Operation::of_object(Change::Create, "v1", "Namespace", "", &name))?;
         let labels: Vec<(String, String)> = labels.into_iter().map(Into::into).collect();
         let created = self.session.create_namespace(&name, &labels).await;
         created.map_err(of_api)
     }
 
     async fn delete_namespace(&self, name: String) -> Result<(), Failure> {
-        self.may_change()?;
+        self.may_perform(|| Operation::of_object(Change::Delete, "v1", "Namespace", "", &name))?;
         let deleted = self.session.delete_namespace(&name).await;
         deleted.map_err(of_api)
     }
@@ -62,12 +65,12 @@ impl ClusterHost for Host {
     }
 
     async fn create(&self, manifest: String) -> Result<String, Failure> {
-        self.may_change()?;
+        self.may_perform(|| Operation::of_manifest(Change::Create, &manifest))?;
         as_text(self.session.create(&manifest).await)
     }
 
     async fn apply(&self, manifest: String) -> Result<String, Failure> {
-        self.may_change()?;
+        self.may_perform(|| Operation::of_manifest(Change::Apply, &manifest))?;
         as_text(self.session.apply(&manifest).await)
     }
 
@@ -77,6 +80,7 @@ impl ClusterHost for Host {
     }
 
     async fn list(&self, of: Kind, within: Scope) -> Result<Vec<String>, Failure> {
+        self.declare_read(&[Verb::List], &of, &within.namespace);
         let (version, kind) = (&of.api_version, &of.kind);
         let listed = self.session.list(version, kind, &scope(within)).await;
         let objects = listed.map_err(of_api)?;
@@ -92,7 +96,14 @@ impl ClusterHost for Host {
         subresource: String,
         body: String,
     ) -> Result<String, Failure> {
-        self.may_change()?;
+        self.may_perform(|| {
+            // The preview does not distinguish patch types.
+            let change = Change::Patch(PatchType::Merge);
+            Operation {
+                subresource: subresource.clone(),
+                ..Operation::of_object(change, &of.api_version, &of.kind, &namespace, &name)
+            }
+        })?;
         let patched = self.session.patch(
             &of.api_version,
             &of.kind,
@@ -106,8 +117,10 @@ impl ClusterHost for Host {
     }
 
     async fn delete(&self, of: Kind, namespace: String, name: String) -> Result<(), Failure> {
-        self.may_change()?;
         let (version, kind) = (&of.api_version, &of.kind);
+        self.may_perform(|| {
+            Operation::of_object(Change::Delete, version, kind, &namespace, &name)
+        })?;
         let deleted = self.session.delete(version, kind, &namespace, &name).await;
         deleted.map_err(of_api)
     }
@@ -120,7 +133,10 @@ impl ClusterHost for Host {
     }
 
     async fn bulk(&self, options: BulkOptions) -> Result<Box<dyn BulkHandle>, Failure> {
-        self.may_change()?;
+        if let Err(denial) = self.may_change() {
+            let declared = Arc::clone(&self.declared);
+            return Ok(Box::new(DryBulk { declared, denial }));
+        }
         Ok(Box::new(bulk::Changing::start(self, options)?))
     }
 

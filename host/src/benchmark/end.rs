@@ -42,7 +42,7 @@ pub(super) async fn play(host: &Arc<Host>, run: &Run, stop: &Stop) -> End {
     end
 }
 
-fn context(run: &Run, dry_run: bool) -> RunContext {
+pub(super) fn context(run: &Run, dry_run: bool) -> RunContext {
     let since = run.start.duration_since(UNIX_EPOCH).unwrap_or_default();
     RunContext {
         run_id: run.id.clone(),

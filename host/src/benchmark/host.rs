@@ -17,6 +17,7 @@ use kperf_cluster::{
 };
 use kperf_load::{Stop, plan::Target};
 use kperf_runtime::{Failure, benchmark::Refuse, failure};
+use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
 use super::{
@@ -26,6 +27,7 @@ use super::{
     is_own_simulator,
     load::Loads,
     nodes::Pools,
+    preview::Declared,
     reported::Reported,
     run::programs::Programs,
     server_version,
@@ -55,6 +57,8 @@ pub(super) struct Host {
     pub(super) has_begun: AtomicBool,
     /// Room for more webhooks.
     pub(super) webhooks: Arc<Semaphore>,
+    /// Empty unless this is a dry run.
+    pub(super) declared: Arc<Mutex<Declared>>,
     pub(super) calls: Calls,
     pub(super) loads: Loads,
     pub(super) pools: Pools,
@@ -109,6 +113,7 @@ impl Host {
             server_version,
             has_begun: AtomicBool::new(false),
             webhooks: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
+            declared: Arc::default(),
             calls: Calls::default(),
             loads: Loads::new(run, plugins),
             pools: Pools::default(),

@@ -100,6 +100,7 @@ impl LoadHost for Host {
             .map_or_else(|| Senders::in_process(&specs, &config), Senders::in_group);
         // Limits of its own, so that neither running loads count nor this one.
         LoadLimits::default().take(&wanted.name, wanted.runners, senders)?;
+        self.declare_load(wanted.name, specs);
         Ok(())
     }
 

@@ -87,7 +87,7 @@ fn scenario(
     // kperf's result lists each error.
     load.failures = true;
     load.raw = common.output.raw_data;
-    let target = runners::target(runners.as_ref(), &common.target)?;
+    let target = runners::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
     let limits = config::thresholds("--threshold", &common.thresholds)?;
     let job = Job {
         labels: config::labels(&common.labels)?,

@@ -26,7 +26,7 @@ pub struct BenchmarkArgs {
     /// Leave what the run created; `cleanup --run ID` deletes it later.
     #[arg(long)]
     pub keep: bool,
-    /// Say what would be created, and change nothing.
+    /// Print the plan, the existing objects that would be modified or deleted, and missing permissions. Changes nothing.
     #[arg(long)]
     pub dry_run: bool,
     /// Longest time the benchmark, or the load, may take. What was measured is in the report, and what a benchmark created

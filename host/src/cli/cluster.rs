@@ -24,7 +24,7 @@ pub struct Connected {
 /// Sends nothing yet.
 pub fn connect(args: &TargetArgs, waiter: Waiter) -> Result<Connected, Failed> {
     let choice = args.choice().or_exit(Exit::Usage)?;
-    let resolved = target::resolve(&choice).or_exit(Exit::Target)?;
+    let resolved = target::resolve(&choice)?;
     let cluster = resolved.cluster(&waiter).or_exit(Exit::Target)?;
     Ok(Connected {
         cluster,

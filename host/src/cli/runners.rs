@@ -8,7 +8,7 @@ use kperf_pods::group::{FlowControl, NAMESPACE};
 use super::{TargetArgs, affinity};
 use crate::{
     load::target::TargetChoice,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Failed, bail_usage},
     runner_group::Placement,
 };
 
@@ -68,9 +68,13 @@ impl RunnersArgs {
 }
 
 /// The target of a load. Local runners may share a simulator, which the flags alone would start anew.
-pub fn target(runners: Option<&Placement>, args: &TargetArgs) -> Result<TargetChoice, Failed> {
+pub fn target(
+    runners: Option<&Placement>,
+    args: &TargetArgs,
+    is_dry_run: bool,
+) -> Result<TargetChoice, Failed> {
     match runners {
         Some(Placement::Locally(local)) => Ok(local.choice().clone()),
-        _ => args.choice().or_exit(Exit::Usage),
+        _ => args.choice_for(is_dry_run),
     }
 }

@@ -16,7 +16,7 @@ use kperf_cluster::TargetSource;
 
 use crate::{
     cli::sim,
-    load::target::TargetChoice,
+    load::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::exit::{Exit, Failed, OrExit as _},
     runner_group::LocalTarget,
     terminal::say,
@@ -92,6 +92,15 @@ pub struct TargetArgs {
     /// Faults of --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
     #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = NOT_SIM)]
     pub sim_faults: Option<String>,
+    /// Skip the countdown that a terminal shows before a run modifies or deletes existing objects in the current context.
+    #[arg(long)]
+    pub yes: bool,
+    /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
+    #[arg(long)]
+    pub allow_protected_context: bool,
+    /// True if a dry run must not query the current context, as for `validate`.
+    #[arg(skip)]
+    pub is_offline: bool,
 }
 
 impl TargetArgs {
@@ -115,6 +124,15 @@ impl TargetArgs {
             });
         }
         self.choice_with(std::env::var("KPERF_TOKEN").ok())
+    }
+
+    /// As [`Self::choice`]. A dry run needs no cluster, and falls back to the simulator.
+    pub fn choice_for(&self, is_dry_run: bool) -> Result<TargetChoice, Failed> {
+        if !is_dry_run || self.is_given() {
+            return self.choice().or_exit(Exit::Usage);
+        }
+        let implicit = (!self.is_offline).then(|| self.choice().ok()).flatten();
+        Ok(implicit.unwrap_or_else(|| TargetChoice::Sim(Box::default())))
     }
 
     /// kperf also takes `--kubeconfig` before its subcommands. The flag after them wins.
@@ -156,6 +174,7 @@ impl TargetArgs {
         for (flag, is_set) in [
             ("--in-cluster", self.in_cluster),
             ("--insecure-skip-tls-verify", self.insecure_skip_tls_verify),
+            (ALLOW_PROTECTED_FLAG, self.allow_protected_context),
         ] {
             if is_set {
                 arguments.push(flag.into());
@@ -179,8 +198,17 @@ impl TargetArgs {
             let config = sim::config(("--sim", objects), ("--sim-faults", faults))?;
             return Ok(TargetChoice::Sim(Box::new(config)));
         }
+        Ok(TargetChoice::Cluster(ClusterChoice {
+            source: self.source(token_of_environment)?,
+            is_implicit: !self.is_given(),
+            allow_protected: self.allow_protected_context,
+            assume_yes: self.yes,
+        }))
+    }
+
+    fn source(&self, token_of_environment: Option<String>) -> anyhow::Result<TargetSource> {
         if let Some(url) = &self.server {
-            return Ok(TargetChoice::Cluster(TargetSource::Server(ServerFlags {
+            return Ok(TargetSource::Server(ServerFlags {
                 url: url.clone(),
                 token: self.token.clone().or_else(|| {
                     token_of_environment
@@ -191,7 +219,7 @@ impl TargetArgs {
                 client_certificate: self.client_certificate.clone(),
                 client_key: self.client_key.clone(),
                 insecure_skip_tls_verify: self.insecure_skip_tls_verify,
-            })));
+            }));
         }
         if self.in_cluster {
             // Clap refuses `--in-cluster --context`, but does not know that an empty --kubeconfig means the same.
@@ -199,12 +227,12 @@ impl TargetArgs {
                 let flag = kperf_text::flag("--context", context);
                 bail!("{flag}: a pod's service account has no contexts");
             }
-            return Ok(TargetChoice::Cluster(TargetSource::InCluster));
+            return Ok(TargetSource::InCluster);
         }
-        Ok(TargetChoice::Cluster(kperf_cluster::detect(
+        Ok(kperf_cluster::detect(
             self.kubeconfig.clone(),
             self.context.clone(),
-        )?))
+        )?)
     }
 }
 

@@ -41,7 +41,7 @@ pub fn run(args: &WarmupArgs, live: &Live) -> Result<Exit, Failed> {
         Some(Placement::Locally(local)) => Arc::clone(local),
         _ => Arc::new(args.target.for_local_runners()?),
     };
-    let resolved = target::resolve(target.choice()).or_exit(Exit::Target)?;
+    let resolved = target::resolve(target.choice())?;
     let waiter = Waiter::new().or_exit(Exit::Failure)?;
     let cores = || waiter.wait(cores(&resolved, live));
     let before = cores();

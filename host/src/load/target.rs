@@ -1,31 +1,54 @@
 //! Where a run goes: a cluster, or the simulator in this process.
 
+use std::sync::Arc;
+
 use anyhow::{Context as _, anyhow};
-use kperf_cluster::{TargetSource, api::Cluster};
+use kperf_cluster::{LoadedTarget, TargetSource, api::Cluster};
 use kperf_load::plan::Target;
 use kperf_sim::{Sim, SimConfig};
+use parking_lot::Mutex;
 
-use crate::process::waiter::Waiter;
+pub use super::protected::FLAG as ALLOW_PROTECTED_FLAG;
+use crate::{
+    load::protected,
+    process::{
+        exit::{Exit, Failed, OrExit as _},
+        waiter::Waiter,
+    },
+    terminal::say,
+};
 
 /// The target as the user's flags name it.
 #[derive(Clone, Debug)]
 pub enum TargetChoice {
-    Cluster(TargetSource),
+    Cluster(ClusterChoice),
     /// The simulator, started for this run.
     Sim(Box<SimConfig>),
+}
+
+#[derive(Clone, Debug)]
+pub struct ClusterChoice {
+    pub source: TargetSource,
+    /// True if no flag names the target.
+    pub is_implicit: bool,
+    /// Use the context even if it is protected.
+    pub allow_protected: bool,
+    /// Skip the countdown.
+    pub assume_yes: bool,
 }
 
 impl TargetChoice {
     /// Reads the run's credentials, so that [`kperf_cluster::target::secrets`] knows them. Runs no credential plugin.
     pub fn read_credentials(&self) -> anyhow::Result<()> {
-        if let Self::Cluster(source) = self {
-            kperf_cluster::kube_config(source)?;
+        if let Self::Cluster(cluster) = self {
+            kperf_cluster::kube_config(&cluster.source)?;
         }
         Ok(())
     }
 }
 
 /// A target that can be dialled.
+#[derive(Clone)]
 pub struct RunTarget {
     /// For the engine, and for set-up, watches and clean-up, which are never part of a measured load.
     pub server: Target,
@@ -34,8 +57,8 @@ pub struct RunTarget {
     pub warnings: Vec<String>,
     /// The same target as kube's configuration, for programs that are given a kubeconfig.
     pub config: kube::Config,
-    /// The simulator stops when this is dropped.
-    sim: Option<Sim>,
+    /// The simulator stops when the last clone is dropped.
+    sim: Option<Arc<Sim>>,
 }
 
 impl RunTarget {
@@ -52,17 +75,18 @@ impl RunTarget {
     }
 }
 
-/// Reads kubeconfig and credentials, or starts the simulator.
-pub fn resolve(choice: &TargetChoice) -> anyhow::Result<RunTarget> {
-    let (source, sim) = match choice {
-        TargetChoice::Cluster(source) => (source.clone(), None),
+/// Reads kubeconfig and credentials, or starts the simulator. This is the only way to a cluster, so every command rejects
+/// a protected context and prints its target before the first request.
+pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
+    let (loaded, sim) = match choice {
+        TargetChoice::Cluster(cluster) => (admit(cluster)?, None),
         TargetChoice::Sim(config) => {
-            let sim = Sim::start((**config).clone()).context("cannot start the simulator")?;
-            let source = TargetSource::from_kubeconfig_text(&sim.kubeconfig())?;
-            (source, Some(sim))
+            let (loaded, sim) = start_simulator(config).or_exit(Exit::Target)?;
+            (loaded, Some(Arc::new(sim)))
         }
     };
-    let mut resolved = Waiter::new()?.wait(kperf_cluster::resolve(&source))?;
+    let waiter = Waiter::new().or_exit(Exit::Target)?;
+    let mut resolved = waiter.wait(loaded.resolve()).or_exit(Exit::Target)?;
     if sim.is_some() {
         resolved.description = "the simulator in this process".to_owned();
         resolved.warnings.clear();
@@ -74,4 +98,34 @@ pub fn resolve(choice: &TargetChoice) -> anyhow::Result<RunTarget> {
         config: resolved.config,
         sim,
     })
+}
+
+/// The checks and the message of [`resolve`], for a command whose child processes contact the cluster.
+pub fn announce(choice: &TargetChoice) -> Result<(), Failed> {
+    match choice {
+        TargetChoice::Cluster(cluster) => admit(cluster).map(drop),
+        TargetChoice::Sim(_) => Ok(()),
+    }
+}
+
+fn admit(choice: &ClusterChoice) -> Result<LoadedTarget, Failed> {
+    /// A command may resolve its target several times.
+    static ANNOUNCED: Mutex<String> = Mutex::new(String::new());
+    let loaded = LoadedTarget::load(&choice.source).or_exit(Exit::Target)?;
+    if let Some(context) = loaded.context().filter(|_| !choice.allow_protected) {
+        protected::check(context).or_exit(Exit::Usage)?;
+    }
+    let summary = loaded.summary();
+    let mut announced = ANNOUNCED.lock();
+    if *announced != summary {
+        say(format_args!("target: {summary}"));
+        *announced = summary;
+    }
+    Ok(loaded)
+}
+
+fn start_simulator(config: &SimConfig) -> anyhow::Result<(LoadedTarget, Sim)> {
+    let sim = Sim::start(config.clone()).context("cannot start the simulator")?;
+    let source = TargetSource::from_kubeconfig_text(&sim.kubeconfig())?;
+    Ok((LoadedTarget::load(&source)?, sim))
 }

@@ -7,12 +7,9 @@ use kperf_results::measured::RunFacts;
 use kperf_runtime::Plugin;
 
 use crate::{
-    load::{
-        access, run_id,
-        target::{self, RunTarget},
-    },
+    load::{access, run_id, target::RunTarget},
     output::{export::Exports, live::Live},
-    process::exit::{Exit, Failed, OrExit as _},
+    process::exit::Failed,
     run::job::Job,
 };
 
@@ -30,13 +27,17 @@ pub struct Run {
 }
 
 impl Run {
-    /// Resolves the target and opens the outputs. Without an `id` one is drawn.
-    pub fn begin(mut job: Job, id: Option<String>, live: &Live) -> Result<Self, Failed> {
+    /// Opens the outputs. Without an `id` one is drawn.
+    pub fn begin(
+        mut job: Job,
+        target: RunTarget,
+        id: Option<String>,
+        live: &Live,
+    ) -> Result<Self, Failed> {
         let start = SystemTime::now();
         let seed = job.seed.unwrap_or_else(run_id::drawn_seed);
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         let granted = access::listed(&job.access.policy.grants);
-        let target = target::resolve(&job.target).or_exit(Exit::Target)?;
         // `disable-compression` of the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
         live.warn(&target.warnings);

@@ -21,7 +21,8 @@ use crate::{
     load::{
         access, first_look,
         phases::{PhaseListener, PhaseRunner, PhaseSpec},
-        target::TargetChoice,
+        preview::countdown,
+        target::{self, TargetChoice},
     },
     output::{export::Feed, live::Live},
     process::exit::{Exit, Failed},
@@ -67,7 +68,11 @@ pub fn run_load_with(
     }
     let setup = signals::Setup::start();
     let gate = gate(&job, specs, ready.is_some())?;
-    let mut run = Run::begin(job, run_id, &live)?;
+    let target = target::resolve(&job.target)?;
+    if ready.is_none() && countdown::is_required(&job.target) {
+        countdown::confirm_load(&target, specs, stop)?;
+    }
+    let mut run = Run::begin(job, target, run_id, &live)?;
     // A thousand runners of a group would all ask the server the same.
     if ready.is_none() {
         first_look::check(specs, &run.target, stop, &live)?;

@@ -24,7 +24,7 @@ use tempfile::TempDir;
 
 use super::{Group, Running};
 use crate::{
-    load::target::{self, TargetChoice},
+    load::target::{self, ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::{
         exit::{Exit, Failed, OrExit as _},
         new_file::write_private,
@@ -70,11 +70,21 @@ impl LocalTarget {
                 .context("cannot write the simulator's kubeconfig")
                 .or_exit(Exit::Failure)?;
             return Ok(Self {
-                arguments: vec!["--kubeconfig".into(), kubeconfig.clone().into()],
+                // The simulator is not protected, whatever the name of its context.
+                arguments: vec![
+                    "--kubeconfig".into(),
+                    kubeconfig.clone().into(),
+                    ALLOW_PROTECTED_FLAG.into(),
+                ],
                 environment: Vec::new(),
-                choice: TargetChoice::Cluster(TargetSource::Kubeconfig {
-                    path: Some(kubeconfig),
-                    context: None,
+                choice: TargetChoice::Cluster(ClusterChoice {
+                    source: TargetSource::Kubeconfig {
+                        path: Some(kubeconfig),
+                        context: None,
+                    },
+                    is_implicit: false,
+                    allow_protected: true,
+                    assume_yes: true,
                 }),
                 sim: Some((sim, folder)),
             });
@@ -92,7 +102,7 @@ impl LocalTarget {
         if when == ServerMetrics::Off {
             return Ok(None);
         }
-        let resolved = target::resolve(&self.choice).or_exit(Exit::Target)?;
+        let resolved = target::resolve(&self.choice)?;
         let in_process = self.sim.is_some();
         Ok(Observer::begin(&resolved.server, in_process, when))
     }

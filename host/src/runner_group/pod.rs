@@ -137,7 +137,7 @@ fn store(runner: &Runner, waiter: &Waiter) -> Result<Store, Failed> {
     match &runner.store {
         Place::Directory(folder) => Ok(Store::Directory(DirectoryStore::new(folder))),
         Place::Cluster { namespace, group } => {
-            let resolved = target::resolve(&runner.target).or_exit(Exit::Target)?;
+            let resolved = target::resolve(&runner.target)?;
             let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
             // The report must also be delivered after the run was stopped.
             let store = ClusterStore::new(cluster, namespace, group, Stop::new());

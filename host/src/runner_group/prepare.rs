@@ -18,7 +18,7 @@ use kperf_results::threshold::ThresholdSpec;
 
 use crate::{
     input::profile::{GroupFile, Profile},
-    load::{access, run_id, specs::specs},
+    load::{access, phases::PhaseSpec, run_id, specs::specs},
     plugins::{self, Plugins, files::Files},
     process::exit::{Exit, Failed, OrExit as _},
 };
@@ -211,7 +211,7 @@ fn given(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
 fn account_grants(
     file: &GroupFile,
     options: &GroupOptions,
-    loads: &[crate::load::phases::PhaseSpec],
+    loads: &[PhaseSpec],
 ) -> Result<Vec<Grant>, Failed> {
     let mut account = given(file, options);
     // An account that the user names has its rights already.
@@ -252,6 +252,12 @@ impl Group {
     /// Also the label of all objects of the group.
     pub fn run(&self) -> &RunId {
         &self.run
+    }
+
+    /// The load of one runner.
+    pub fn phases(&self, plugins: &mut Plugins) -> Result<Vec<PhaseSpec>, Failed> {
+        let resolved = self.file.profile.resolve().or_exit(Exit::Usage)?;
+        specs(&self.file.profile, &resolved, plugins)
     }
 
     pub(super) fn verbosity(&self) -> u32 {

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::{
     access::grant::{Grant, GrantError},
-    api::{ApiFailure, Cluster, Code},
+    api::{ApiFailure, Cluster, Code, Prepared, Resource, transport},
 };
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -64,13 +64,6 @@ pub async fn missing(
     rights: &[Right],
     namespace: &str,
 ) -> Result<Vec<String>, ApiFailure> {
-    let reviews = match cluster
-        .kind("authorization.k8s.io/v1", "SelfSubjectAccessReview")
-        .await
-    {
-        Err(failure) if failure.code == Code::NoSuchKind => return Ok(Vec::new()),
-        reviews => reviews?,
-    };
     let mut missing = Vec::new();
     for right in rights {
         let mut refused = Vec::new();
@@ -79,14 +72,11 @@ pub async fn missing(
                 "verb": verb, "group": right.group, "resource": right.resource,
                 "namespace": if right.namespaced { namespace } else { "" },
             });
-            let review = json!({
-                "apiVersion": "authorization.k8s.io/v1",
-                "kind": "SelfSubjectAccessReview",
-                "spec": {"resourceAttributes": attributes},
-            });
-            let answer: Value = cluster.create(&reviews, "", &review).await?;
-            if answer["status"]["allowed"] != true {
-                refused.push(*verb);
+            match review(cluster, attributes).await {
+                Ok(true) => {}
+                Ok(false) => refused.push(*verb),
+                Err(failure) if failure.code == Code::NotFound => return Ok(Vec::new()),
+                Err(failure) => return Err(failure),
             }
         }
         if !refused.is_empty() {
@@ -98,4 +88,24 @@ pub async fn missing(
         }
     }
     Ok(missing)
+}
+
+/// True if a SelfSubjectAccessReview allows these `resourceAttributes`. Fails with `not-found` if the server serves no
+/// reviews.
+pub(crate) async fn review(cluster: &Cluster, attributes: Value) -> Result<bool, ApiFailure> {
+    let reviews = Resource {
+        group: "authorization.k8s.io".to_owned(),
+        version: "v1".to_owned(),
+        plural: "selfsubjectaccessreviews".to_owned(),
+        ..Resource::default()
+    };
+    let review = json!({
+        "apiVersion": "authorization.k8s.io/v1",
+        "kind": "SelfSubjectAccessReview",
+        "spec": {"resourceAttributes": attributes},
+    });
+    // A review is never stored. `dryRun` makes that evident in the audit log, where it appears as a `create`.
+    let request = Prepared::create(&reviews, "", review.to_string())?.dry_run();
+    let response = transport::parse(request.series(), &cluster.send(&request).await?)?;
+    Ok(response["status"]["allowed"] == true)
 }

@@ -18,7 +18,7 @@ pub fn is_node_ready(node: &Value) -> bool {
 }
 
 /// `NAMESPACE/NAME`, or `NAME` for kinds without namespaces.
-pub(crate) fn full_name(namespace: &str, name: &str) -> String {
+pub fn full_name(namespace: &str, name: &str) -> String {
     match namespace {
         "" => name.to_owned(),
         _ => format!("{namespace}/{name}"),

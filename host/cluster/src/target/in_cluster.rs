@@ -37,5 +37,11 @@ pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
     if let Ok(namespace) = std::fs::read_to_string(environment.service_account.join("namespace")) {
         config.default_namespace = namespace.trim().to_owned();
     }
-    Ok(Loaded::without_kubeconfig(config, &origin, origin.clone()))
+    let user = "the pod's service account";
+    Ok(Loaded::without_kubeconfig(
+        config,
+        &origin,
+        origin.clone(),
+        user,
+    ))
 }

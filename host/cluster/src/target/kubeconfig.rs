@@ -116,6 +116,7 @@ pub(crate) fn pick(
     let authorities = check_cluster(&mut cluster, &cluster_origin, &mut warnings)?;
 
     let mut user = AuthInfo::default();
+    let mut user_name = "anonymous".to_owned();
     let mut user_origin = format!("{names}: context {context_name:?}");
     if !text("user").is_empty() {
         match find(files, "user", text("user"), Some(context_name)) {
@@ -126,6 +127,10 @@ pub(crate) fn pick(
                 secrets::note_user(&user);
                 check_user(&mut user, &found.origin)?;
                 user_origin = found.origin;
+                user_name = format!("{:?}", text("user"));
+                if let Some(other) = user.impersonate.as_ref().filter(|name| !name.is_empty()) {
+                    user_name.push_str(&format!(" impersonating {other:?}"));
+                }
             }
             // kubectl, too, goes on without the user.
             Err(_) => warnings.push(format!(
@@ -141,6 +146,8 @@ pub(crate) fn pick(
     }
     Ok(Loaded {
         description: format!("context {context_name:?} of {names}"),
+        context: Some(context_name.to_owned()),
+        user: user_name,
         config,
         cluster_origin,
         user_origin,

@@ -2,6 +2,10 @@
 
 pub(crate) struct Loaded {
     pub(crate) description: String,
+    /// `None` without a kubeconfig.
+    pub(crate) context: Option<String>,
+    /// Who sends the requests, in words. Holds no secrets.
+    pub(crate) user: String,
     /// Without proxy.
     pub(crate) config: kube::Config,
     /// Begins messages about the server.
@@ -18,9 +22,12 @@ impl Loaded {
         config: kube::Config,
         origin: &str,
         description: String,
+        user: &str,
     ) -> Self {
         Self {
             description,
+            context: None,
+            user: user.to_owned(),
             config,
             cluster_origin: origin.to_owned(),
             user_origin: origin.to_owned(),

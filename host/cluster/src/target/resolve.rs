@@ -33,6 +33,44 @@ impl fmt::Debug for ResolvedTarget {
     }
 }
 
+/// A target whose settings have been read. No credential plugin has run, and no server was contacted.
+pub struct LoadedTarget {
+    environment: Environment,
+    loaded: Loaded,
+}
+
+impl LoadedTarget {
+    pub fn load(source: &TargetSource) -> Result<Self, TargetError> {
+        let environment = Environment::of_process();
+        let loaded = load(&environment, source)?;
+        // Rejects a URL with credentials, so that `summary` cannot show them.
+        Address::of(&loaded)?;
+        Ok(Self {
+            environment,
+            loaded,
+        })
+    }
+
+    /// `None` for a target without a kubeconfig.
+    pub fn context(&self) -> Option<&str> {
+        self.loaded.context.as_deref()
+    }
+
+    /// For example `context "dev", server https://10.0.0.1:6443, user "admin"`.
+    pub fn summary(&self) -> String {
+        let context = self.context();
+        let context = context.map_or_else(|| "none".to_owned(), |name| format!("{name:?}"));
+        let url = self.loaded.config.cluster_url.to_string();
+        let (server, user) = (url.trim_end_matches('/'), &self.loaded.user);
+        format!("context {context}, server {server}, user {user}")
+    }
+
+    /// As [`resolve`].
+    pub async fn resolve(self) -> Result<ResolvedTarget, TargetError> {
+        resolve_loaded(&self.environment, self.loaded).await
+    }
+}
+
 /// Runs the exec plugin, if the user has one. Needs a tokio runtime.
 pub async fn resolve(source: &TargetSource) -> Result<ResolvedTarget, TargetError> {
     resolve_in(&Environment::of_process(), source).await
@@ -49,7 +87,13 @@ pub(crate) async fn resolve_in(
     environment: &Environment,
     source: &TargetSource,
 ) -> Result<ResolvedTarget, TargetError> {
-    let mut loaded = load(environment, source)?;
+    resolve_loaded(environment, load(environment, source)?).await
+}
+
+async fn resolve_loaded(
+    environment: &Environment,
+    mut loaded: Loaded,
+) -> Result<ResolvedTarget, TargetError> {
     let (config, proxy) = for_kube(environment, &loaded)?;
     if let Some(exec) = &mut loaded.config.auth_info.exec {
         check_terminal(exec, environment.has_terminal);

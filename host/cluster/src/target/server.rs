@@ -56,7 +56,19 @@ pub(crate) fn load(source: &ServerFlags) -> Result<Loaded, TargetError> {
         return Err(setting("--token", "is empty"));
     }
     let description = kperf_text::flag("--server", without_userinfo(&source.url));
-    Ok(Loaded::without_kubeconfig(config, origin, description))
+    let user = if source.client_certificate.is_some() {
+        "of the client certificate"
+    } else if source.token.is_some() || source.token_file.is_some() {
+        "of the bearer token"
+    } else {
+        "anonymous"
+    };
+    Ok(Loaded::without_kubeconfig(
+        config,
+        origin,
+        description,
+        user,
+    ))
 }
 
 pub(crate) fn complete_url(url: &str, scheme: &str) -> String {

@@ -52,7 +52,7 @@ impl Changing {
     }
 }
 
-fn operation(given: Operation) -> Result<ApiOperation, Failure> {
+pub(super) fn operation(given: Operation) -> Result<ApiOperation, Failure> {
     let change = match given.verb.as_str() {
         "create" => Change::Create,
         "apply" => Change::Apply,

@@ -42,7 +42,7 @@ pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
         let (_, exit) = measured(args, &waiter, stop, None, live)?;
         return Ok(exit);
     };
-    let publisher = hand_over::begin(place, &waiter)?;
+    let publisher = hand_over::begin(place, args.allow_protected_context, &waiter)?;
     let progress = publisher.sender();
     let ended = measured(args, &waiter, stop, Some(progress), live);
     // Failures are handed over as well: `net launch` waits for the end of this run.
@@ -166,6 +166,9 @@ pub struct OrchestratorArgs {
     /// there: kube:NAMESPACE/NAME.
     #[arg(long, value_name = "PLACE")]
     pub results_to: Option<Place>,
+    /// Use the current context for --results-to even if it matches a glob in $KPERF_PROTECTED_CONTEXTS.
+    #[arg(long, requires = "results_to")]
+    pub allow_protected_context: bool,
     #[command(flatten)]
     pub output: OutputArgs,
 }

@@ -14,7 +14,7 @@ use crate::{
     load::target::TargetChoice,
     output::live::Live,
     plugins::Plugins,
-    process::exit::{Exit, Failed, OrExit as _, bail_usage},
+    process::exit::{Exit, Failed, bail_usage},
     run::job::Job,
 };
 
@@ -38,12 +38,7 @@ pub(super) fn run(
     let mut load = args.engine.settings(args.load.user_agent.as_deref())?;
     load.raw = args.output.raw_data;
     let outputs = output::prepare(&args.output, &mut plugins)?;
-    let mut target = if args.benchmark.dry_run && !args.target.is_given() {
-        // A dry run changes nothing, so it needs no cluster.
-        TargetChoice::Sim(Box::default())
-    } else {
-        args.target.choice().or_exit(Exit::Usage)?
-    };
+    let mut target = args.target.choice_for(args.benchmark.dry_run)?;
     if let TargetChoice::Sim(config) = &mut target {
         config.seed_objects.kubevirt = true;
     }

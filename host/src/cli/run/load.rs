@@ -1,7 +1,6 @@
 //! `run` for a load of requests.
 
 use anyhow::{anyhow, bail};
-use kperf_cluster::access::gate::Access;
 
 use super::RunArgs;
 use crate::{
@@ -10,7 +9,6 @@ use crate::{
         output,
     },
     input::profile::Profile,
-    load::access,
     output::live::Live,
     plugins::{Plugins, files::Files},
     process::exit::{Exit, Failed, OrExit as _},
@@ -49,15 +47,12 @@ pub(super) fn run(
         profile.flags.client.get_or_insert(1000);
         profile.flags.conns.get_or_insert(10);
     }
-    if args.benchmark.dry_run {
-        return try_out(&args, &profile, &mut plugins, &live);
-    }
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let (mut job, mut specs) = job::of_profile(
         &profile,
         args.engine.settings(args.load.user_agent.as_deref())?,
         args.engine.seed()?,
-        args.target.choice().or_exit(Exit::Usage)?,
+        args.target.choice_for(args.benchmark.dry_run)?,
         &mut plugins,
         &live,
     )?;
@@ -77,6 +72,11 @@ pub(super) fn run(
     job.outputs = outputs;
     job.load.raw = args.output.raw_data;
     job.timeout = args.benchmark.timeout;
+    if args.benchmark.dry_run {
+        // Without `--sim`, the load is meant for a cluster, and needs its grants.
+        job.access.is_harmless = args.target.sim.is_some();
+        return run::dry_run_load(&job, &specs, &live);
+    }
     run::run_load(job, &specs, live)
 }
 
@@ -92,28 +92,6 @@ fn no_rate(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
         format!("`kperf-host plugin inspect {name}` shows what can be set")
     };
     anyhow!("--rate: the plugin {name} gives its requests times of their own; {instead}")
-}
-
-/// Opens the generators, and checks their grants, without a server.
-fn try_out(
-    args: &RunArgs,
-    profile: &Profile,
-    plugins: &mut Plugins,
-    live: &Live,
-) -> Result<Exit, Failed> {
-    let (_, specs) = job::check_profile(profile, plugins)?;
-    let mut limits = job::thresholds(profile)?;
-    limits.extend(thresholds("--threshold", &args.thresholds)?);
-    if args.prometheus.source()?.is_none() {
-        job::check_measured(&limits).or_exit(Exit::Usage)?;
-    }
-    access::try_out(&specs)?;
-    if args.target.sim.is_none() {
-        let grants = [profile.grants.clone(), args.grants.grants.clone()].concat();
-        access::check(&specs, &Access::by_user(grants))?;
-    }
-    live.say("this can be sent; it was a dry run");
-    Ok(Exit::Success)
 }
 
 /// Makes the run's credentials known before the first plugin is opened: plugins may read files at once, and get none that hold

@@ -96,6 +96,7 @@ pub fn dry_run(
     let words = words.chain(variables).chain(sets);
     let words = words.chain([OsStr::new("--"), file.as_os_str()]);
     let matches = command.try_get_matches_from(words).or_exit(Exit::Usage)?;
-    let args = RunArgs::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    let mut args = RunArgs::from_arg_matches(&matches).or_exit(Exit::Usage)?;
+    args.target.is_offline = true;
     super::run(args, Live::new(live.is_plain()))
 }

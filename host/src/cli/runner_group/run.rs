@@ -14,7 +14,7 @@ use super::{
 use crate::{
     cli::{affinity, cluster::Connected, config::each},
     input::profile::GroupFile,
-    load::access,
+    load::{access, preview::countdown, target},
     output::live::Live,
     plugins::Plugins,
     process::{
@@ -43,12 +43,35 @@ pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
     let groups = prepared(args, &uris, connected.as_ref(), &mut plugins, live)?;
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     results::check_outputs(&args.output, &names, &mut plugins)?;
+    confirm(args, &groups, connected.as_ref(), &mut plugins)?;
     match connected {
         Some(connected) if args.local.is_none() => {
             in_cluster(args, &groups, &connected, plugins, live)
         }
         _ => locally(args, &groups, plugins, live),
     }
+}
+
+/// Names the target and counts down on behalf of the runners, which have no terminal.
+fn confirm(
+    args: &RunArgs,
+    groups: &[Group],
+    connected: Option<&Connected>,
+    plugins: &mut Plugins,
+) -> Result<(), Failed> {
+    let choice = args.place.target.choice().or_exit(Exit::Usage)?;
+    if !countdown::is_required(&choice) {
+        return connected.map_or_else(|| target::announce(&choice), |_| Ok(()));
+    }
+    let target = match connected {
+        Some(connected) => connected.resolved.clone(),
+        None => target::resolve(&choice)?,
+    };
+    let mut phases = Vec::new();
+    for group in groups {
+        phases.extend(group.phases(plugins)?);
+    }
+    countdown::confirm_load(&target, &phases, &signals::stop())
 }
 
 /// Reads and checks the files of all groups.

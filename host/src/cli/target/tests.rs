@@ -1,8 +1,8 @@
 use super::*;
 
 fn token(args: &TargetArgs) -> Option<String> {
-    match args.choice_with(Some("of the environment".to_owned())) {
-        Ok(TargetChoice::Cluster(TargetSource::Server(flags))) => flags.token,
+    match args.source(Some("of the environment".to_owned())) {
+        Ok(TargetSource::Server(flags)) => flags.token,
         other => panic!("{other:?}"),
     }
 }
@@ -34,10 +34,7 @@ fn an_empty_kubeconfig_is_kperfs_word_for_in_cluster() {
     };
     assert!(args.choice_with(None).is_err());
     args.empty_kubeconfig_is_in_cluster();
-    assert!(matches!(
-        args.choice_with(None),
-        Ok(TargetChoice::Cluster(TargetSource::InCluster))
-    ));
+    assert!(matches!(args.source(None), Ok(TargetSource::InCluster)));
     args.context = Some("dev".to_owned());
     assert!(args.choice_with(None).is_err());
 }

@@ -19,6 +19,7 @@ mod course;
 mod file;
 mod objects;
 mod preflight;
+mod preview;
 mod scene;
 mod suffering;
 mod variables;
@@ -48,6 +49,7 @@ impl Benchmark for IncidentBenchmark {
         run::describe(&incident.title);
         preflight::check(&incident, context.dry_run)?;
         if context.dry_run {
+            preview::declare(&incident);
             for line in plan(&incident) {
                 run::report_finding("info", "dry-run", &line);
             }

@@ -25,17 +25,17 @@ pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOu
 /// Deletes what [`create`] has created, so that the incident is over.
 pub(crate) fn delete(name: &str, objects: &Objects, count: u64) -> Result<(), Failure> {
     let options = BulkOptions::unpaced(format!("{name}: delete"), IN_FLIGHT);
-    let delete = |index| {
-        let manifest = objects.render(index);
-        let text = |pointer: &str| {
-            let text = manifest.pointer(pointer).and_then(Value::as_str);
-            text.unwrap_or_default().to_owned()
-        };
-        let kind = Kind::new(text("/apiVersion"), text("/kind"));
-        Operation::delete(kind, text("/metadata/namespace"), text("/metadata/name"))
-            .grace_seconds(0)
+    change(&options, count, |index| deletion(objects, index)).map(|_| ())
+}
+
+pub(crate) fn deletion(objects: &Objects, index: u64) -> Operation {
+    let manifest = objects.render(index);
+    let text = |pointer: &str| {
+        let text = manifest.pointer(pointer).and_then(Value::as_str);
+        text.unwrap_or_default().to_owned()
     };
-    change(&options, count, delete).map(|_| ())
+    let kind = Kind::new(text("/apiVersion"), text("/kind"));
+    Operation::delete(kind, text("/metadata/namespace"), text("/metadata/name")).grace_seconds(0)
 }
 
 /// Lists the kind of a manifest with a selector that matches nothing.

@@ -1,8 +1,12 @@
-//! What the jobs would do, in a sentence for each thing.
+//! What the jobs would do, in a sentence for each thing, and as declarations for the host's preview.
 
 use kperf_sdk::benchmark::prelude::*;
+use workload::{manifest, preview};
 
-use crate::{execute::Work, observe, preload, source::Source};
+use crate::{
+    execute::Work, file::Object, found::Found, kubevirt, namespaces, observe, others, preload,
+    source::Source,
+};
 
 pub(crate) fn run(context: &RunContext, source: &Source) -> Result<(), Failure> {
     if source.file.jobs.is_empty() {
@@ -12,8 +16,64 @@ pub(crate) fn run(context: &RunContext, source: &Source) -> Result<(), Failure> 
         for line in describe(&context.run_id, Work { job, templates })? {
             say(&line);
         }
+        let work = Work { job, templates };
+        if job.job_type == "create" {
+            preview::declare(context, creations(&context.run_id, work)?);
+        } else {
+            for object in &job.objects {
+                preview::declare(context, changes(&context.run_id, work, object));
+            }
+        }
     }
     Ok(())
+}
+
+/// One creation for each kind, and one for the job's namespaces if the job uses them.
+fn creations(run_id: &str, work: Work<'_>) -> Result<Vec<Operation>, Failure> {
+    let mut operations = Vec::new();
+    for (object, template) in work.job.objects.iter().zip(work.templates) {
+        let Some(template) = template.as_ref().filter(|_| object.replicas > 0) else {
+            continue;
+        };
+        for (document, first) in template.objects(run_id, 0, 1)?.iter().enumerate() {
+            let mut namespace = template.own_namespace(document, first);
+            if namespace.is_empty() {
+                namespace = namespaces::name_of(work, 0);
+                operations.push(preview::namespace_creation());
+            }
+            let kind = Kind::from(&manifest::Kind::of(first));
+            operations.push(preview::creation(&kind, &namespace));
+        }
+    }
+    Ok(operations)
+}
+
+/// The requests of a delete, patch, read or kubevirt job for the objects that its selector matches now.
+fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
+    let kind = others::kind_of(work, object);
+    let found = Found::by(&kind, &object.selector())
+        .inspect_err(|failure| preview::warn_incomplete(&format!("job {}", work.job.name), failure))
+        .ok();
+    let kind = Kind::from(found.as_ref().map_or(&kind, |found| &found.kind));
+    let targets = found.iter().flat_map(|found| &found.objects);
+    let operation = |namespace: &str, name: &str| match &*work.job.job_type {
+        "delete" => Operation::delete(kind.clone(), namespace, name),
+        "patch" => Operation::merge_patch(kind.clone(), namespace, name, &json!({})),
+        _ => Operation::get(kind.clone(), namespace, name),
+    };
+    if work.job.job_type == "kubevirt" {
+        return targets
+            .filter_map(|target| kubevirt::operation(work, run_id, object, (0, target)).ok())
+            .collect();
+    }
+    let mut operations: Vec<Operation> = targets
+        .map(|target| operation(&target.namespace, &target.name))
+        .collect();
+    if operations.is_empty() {
+        // An earlier job may create the objects, so the permission is needed all the same.
+        operations.push(operation("", ""));
+    }
+    operations
 }
 
 fn say(line: &str) {

@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 
 use workload::namespaces::{self, wait_gone};
-use workload::{Pace, Problems, ms};
+use workload::{Pace, Problems, ms, preview};
 
 use crate::file::Namespaces;
 use crate::plan::{Plan, WorkloadPlan};
@@ -66,7 +66,7 @@ pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
 }
 
 /// Says what would be created, and creates nothing.
-pub(crate) fn describe(plan: &Plan) -> Result<Verdict, Failure> {
+pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Failure> {
     tell(plan);
     for workload in &plan.workloads {
         let settings = &workload.workload;
@@ -90,6 +90,8 @@ pub(crate) fn describe(plan: &Plan) -> Result<Verdict, Failure> {
             run::report_finding("info", "dry-run", &line);
             let first = object.manifest(1, object.first_replica)?;
             run::report_finding("info", "dry-run", &format!("  {}", first.object));
+            let creation = preview::creation(&Kind::from(&object.kind), &object.namespace(1));
+            preview::declare(context, [preview::namespace_creation(), creation]);
         }
     }
     Ok(Verdict::passed("nothing was created"))

@@ -166,6 +166,7 @@ impl Benchmark for Search {
                 check(pods.limits())?;
                 if context.dry_run {
                     run::report_finding("info", "dry-run", &pods.plan());
+                    declare_copies(&context, pod);
                     return Ok(Verdict::passed("nothing was created"));
                 }
                 let room = pods.prepare()?;
@@ -198,6 +199,18 @@ impl Benchmark for Search {
 
 kperf_sdk::export_benchmark!(Search);
 
+/// In a dry run the host denies these calls, and checks the permissions for them.
+fn declare_copies(context: &RunContext, manifest: &Value) {
+    let namespace = context.name("search");
+    cluster::create_namespace(&namespace, &[]).ok();
+    let copy = json!({
+        "apiVersion": manifest["apiVersion"],
+        "kind": manifest["kind"],
+        "metadata": {"generateName": "copy-", "namespace": namespace},
+    });
+    cluster::create(&copy.to_string()).ok();
+}
+
 /// Searches for how many things may exist.
 fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Verdict, Failure> {
     let mut sizes = sizes::Sizes::new(context, grow, config)?;
@@ -205,6 +218,9 @@ fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Ve
     sizes.validate()?;
     if context.dry_run {
         run::report_finding("info", "dry-run", &sizes.plan());
+        if let sizes::Grow::Objects { manifest, .. } = grow {
+            declare_copies(context, manifest);
+        }
         return Ok(Verdict::passed("nothing was created"));
     }
     sizes.prepare()?;

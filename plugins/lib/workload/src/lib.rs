@@ -14,6 +14,7 @@ pub mod manifest;
 pub mod meanwhile;
 pub mod namespaces;
 pub mod paths;
+pub mod preview;
 pub mod readiness;
 pub mod tracked;
 

@@ -1,13 +1,13 @@
 //! `--results-to`: progress and results go into ConfigMaps of the cluster that the orchestrator runs in.
 
-use anyhow::anyhow;
-use kperf_cluster::api::Cluster;
 use kperf_load::Stop;
 use kperf_network::{NetworkRun, ResultsFile, RunEnd, TaskState};
 use kperf_pods::{ClusterStore, DeliverError, MailState, Place, Store};
 use kperf_text::flag;
 
 use crate::{
+    cli::TargetArgs,
+    load::target,
     network::ProgressPublisher,
     process::{
         exit::{Exit, Failed, OrExit as _, bail_usage},
@@ -16,26 +16,28 @@ use crate::{
 };
 
 /// Hands over progress from now on.
-pub(super) fn begin(place: &Place, waiter: &Waiter) -> Result<ProgressPublisher, Failed> {
+pub(super) fn begin(
+    place: &Place,
+    allow_protected_context: bool,
+    waiter: &Waiter,
+) -> Result<ProgressPublisher, Failed> {
     let Place::Cluster { namespace, group } = place else {
         bail_usage!(
             "{}: --results FILE writes the results into a file",
             flag("--results-to", place)
         );
     };
-    let store = waiter.wait(store(namespace, group)).or_exit(Exit::Target)?;
-    let _within = waiter.enter();
-    Ok(ProgressPublisher::start(store))
-}
-
-/// Finds the cluster by the pod's service account, or by $KUBECONFIG.
-async fn store(namespace: &str, name: &str) -> anyhow::Result<Store> {
-    let source = kperf_cluster::detect(None, None)?;
-    let resolved = kperf_cluster::resolve(&source).await?;
-    let cluster = Cluster::new(&resolved.target).map_err(|failure| anyhow!("{failure}"))?;
+    // The pod's service account, or $KUBECONFIG.
+    let flags = TargetArgs {
+        allow_protected_context,
+        ..TargetArgs::default()
+    };
+    let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?)?;
+    let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
     // Not the stop of the run: an interrupted run hands over what it has.
-    let store = ClusterStore::new(cluster, namespace, name, Stop::new());
-    Ok(Store::Cluster(store))
+    let store = ClusterStore::new(cluster, namespace, group, Stop::new());
+    let _within = waiter.enter();
+    Ok(ProgressPublisher::start(Store::Cluster(store)))
 }
 
 /// The end of a run, as `net launch` reads it from the ConfigMap.

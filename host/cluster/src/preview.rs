@@ -1,0 +1,79 @@
+//! What a run would do to a cluster, determined without changing anything.
+//!
+//! ```text
+//! requests of a load, calls of a benchmark → Intents → affected objects, missing permissions
+//! ```
+
+mod intents;
+mod objects;
+mod permissions;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+pub use intents::Intents;
+pub use objects::{AffectedObject, Effect, Evidence};
+use tokio::time::Instant;
+
+use crate::api::{ApiFailure, Cluster, Code, Resource};
+use intents::Intent;
+
+/// Queries a cluster about [`Intents`]. Sends only reads and access reviews, without retries.
+#[derive(Debug)]
+pub struct Inspector {
+    cluster: Cluster,
+    deadline: Instant,
+    /// By API version and kind. Discovery does not cache unknown kinds.
+    resources: BTreeMap<(String, String), Result<Arc<Resource>, ApiFailure>>,
+}
+
+impl Inspector {
+    /// Queries that are not finished within `timeout` from now fail.
+    pub fn new(cluster: Cluster, timeout: Duration) -> Self {
+        Self {
+            cluster,
+            deadline: Instant::now() + timeout,
+            resources: BTreeMap::new(),
+        }
+    }
+
+    async fn query<T>(
+        &self,
+        call: impl Future<Output = Result<T, ApiFailure>>,
+    ) -> Result<T, ApiFailure> {
+        let timed_out = || ApiFailure::own(Code::Timeout, "the preview timed out".to_owned());
+        if Instant::now() >= self.deadline {
+            return Err(timed_out());
+        }
+        let response = tokio::time::timeout_at(self.deadline, call).await;
+        response.unwrap_or_else(|_| Err(timed_out()))
+    }
+
+    /// `None` if the server does not serve the kind.
+    async fn resource(&mut self, intent: &Intent) -> Result<Option<Arc<Resource>>, ApiFailure> {
+        let key = (intent.api_version.clone(), intent.kind.clone());
+        let resource = match self.resources.get(&key) {
+            Some(cached) => cached.clone(),
+            None => {
+                let discovered = self.query(self.cluster.kind(&key.0, &key.1)).await;
+                self.resources.insert(key, discovered.clone());
+                discovered
+            }
+        };
+        match resource {
+            Err(failure) if matches!(failure.code, Code::NoSuchKind | Code::Invalid) => Ok(None),
+            resource => resource.map(Some),
+        }
+    }
+}
+
+/// `in shop`, `in a, b`, `in 40 namespaces`; empty for cluster-wide requests.
+fn describe_namespaces(namespaces: &[&str]) -> String {
+    const MAX_NAMED: usize = 3;
+    match namespaces {
+        _ if namespaces.contains(&"") => String::new(),
+        [first, ..] if namespaces.len() > MAX_NAMED => {
+            format!(" in {first} and {} more namespaces", namespaces.len() - 1)
+        }
+        _ => format!(" in {}", namespaces.join(", ")),
+    }
+}

@@ -1,0 +1,264 @@
+//! Shows what a run would do before it starts: in a dry run, and before the countdown.
+//!
+//! ```text
+//! generators → sample ─┐
+//!                      ├→ Intents → cluster → affected objects, missing permissions
+//! benchmark's dry run ─┘
+//! ```
+//!
+//! All of it goes to standard error.
+
+pub mod countdown;
+mod plan;
+mod sample;
+
+use std::{
+    collections::BTreeMap,
+    sync::{
+        atomic::{AtomicBool, Ordering},
+        mpsc,
+    },
+    time::Duration,
+};
+
+use anyhow::{Context as _, anyhow};
+use kperf_cluster::{
+    api::{Code, json::full_name},
+    preview::{AffectedObject, Effect, Evidence, Inspector, Intents},
+};
+use kperf_load::Stop;
+pub use sample::Coverage;
+
+use crate::{
+    load::{
+        phases::PhaseSpec,
+        target::{self, RunTarget, TargetChoice},
+    },
+    process::{
+        exit::{Exit, Failed, OrExit as _},
+        waiter::Waiter,
+    },
+    terminal::say,
+};
+
+/// For credentials and the first response of a context that the user did not name.
+const IMPLICIT_TIMEOUT: Duration = Duration::from_secs(5);
+/// For the first response of a target that the user named.
+const EXPLICIT_TIMEOUT: Duration = Duration::from_secs(30);
+/// For finding the objects, and again for reviewing the permissions.
+const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
+const MAX_OBJECTS: usize = 30;
+const MAX_PERMISSIONS: usize = 30;
+const MAX_CAVEATS: usize = 10;
+
+/// The intents of a load.
+pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
+    sample::merge(&sample::sample_all(specs, coverage))
+}
+
+/// Prints the plan of a load below a heading, and returns the intents of the load.
+pub fn say_plan(heading: &str, specs: &[PhaseSpec]) -> Intents {
+    let samples = sample::sample_all(specs, Coverage::All);
+    say_list(heading, plan::lines(specs, &samples));
+    sample::merge(&samples)
+}
+
+/// The cluster that a dry run queries. `None` for the simulator, and, with a warning, for an implicit context that is
+/// unreachable.
+pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, Failed> {
+    match choice {
+        TargetChoice::Sim(_) => return Ok(None),
+        TargetChoice::Cluster(cluster) if !cluster.is_implicit => return reach(choice).map(Some),
+        TargetChoice::Cluster(_) => {}
+    }
+    // Of several dry runs in one command, only the first waits for the timeout.
+    static IS_UNREACHABLE: AtomicBool = AtomicBool::new(false);
+    if IS_UNREACHABLE.load(Ordering::Relaxed) {
+        return Ok(None);
+    }
+    // Neither a DNS lookup nor an exec credential plugin can be cancelled, so a detached thread waits for them.
+    let (sender, receiver) = mpsc::channel();
+    let choice = choice.clone();
+    std::thread::Builder::new()
+        .name("preview".to_owned())
+        .spawn(move || sender.send(reach(&choice)).ok())
+        .context("cannot start a thread")
+        .or_exit(Exit::Failure)?;
+    let reason = match receiver.recv_timeout(IMPLICIT_TIMEOUT) {
+        Ok(Err(failed)) if failed.exit == Exit::Target => failed.to_string(),
+        Ok(reached) => return reached.map(Some),
+        Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
+    };
+    IS_UNREACHABLE.store(true, Ordering::Relaxed);
+    say(format_args!(
+        "warning: the current context is unreachable: {reason}"
+    ));
+    Ok(None)
+}
+
+fn reach(choice: &TargetChoice) -> Result<RunTarget, Failed> {
+    let target = target::resolve(choice)?;
+    for warning in &target.warnings {
+        say(format_args!("warning: {warning}"));
+    }
+    let waiter = Waiter::new().or_exit(Exit::Failure)?;
+    let cluster = target.cluster(&waiter).or_exit(Exit::Target)?;
+    let cluster = cluster.with_deadline(EXPLICIT_TIMEOUT);
+    match waiter.wait(cluster.kind("v1", "Namespace")) {
+        // A user who is denied discovery may still be permitted to send the load.
+        Err(failure) if failure.code != Code::Forbidden => {
+            Err(anyhow!("cannot use {}: {failure}", target.description)).or_exit(Exit::Target)
+        }
+        _ => Ok(target),
+    }
+}
+
+/// What a cluster reported about the intents of a dry run.
+#[derive(Debug)]
+pub struct Preview {
+    target: String,
+    objects: Vec<AffectedObject>,
+    /// The reason if the permissions could not be checked.
+    missing_permissions: Result<Vec<String>, String>,
+}
+
+impl Preview {
+    pub fn query(target: &RunTarget, intents: &Intents, stop: &Stop) -> Result<Self, Failed> {
+        let objects = inspect(target, stop, async |inspector| {
+            inspector.affected_objects(intents).await
+        })?;
+        let missing = inspect(target, stop, async |inspector| {
+            inspector.missing_permissions(intents).await
+        })?;
+        Ok(Self {
+            target: format!("{} at {}", target.description, target.server.url()),
+            objects,
+            missing_permissions: missing.map_err(|failure| match failure.code {
+                Code::NotFound => "the server does not serve SelfSubjectAccessReview".to_owned(),
+                _ => failure.to_string(),
+            }),
+        })
+    }
+}
+
+/// Prints the end of every dry run. `preview` is `None` if no cluster was queried.
+pub fn say_dry_run(preview: Option<&Preview>, intents: &Intents) {
+    let Some(preview) = preview else {
+        say(
+            "dry run: no cluster was queried, so existing objects and permissions were not checked",
+        );
+        return say_caveats(intents);
+    };
+    say(format_args!("dry run: queried {}", preview.target));
+    if preview.objects.is_empty() {
+        say("found no existing object that the run would modify or delete");
+    } else {
+        say_objects(&preview.objects);
+    }
+    match &preview.missing_permissions {
+        Ok(missing) if missing.is_empty() => say("found no missing RBAC permission"),
+        Ok(missing) => say_list(
+            "warning: missing RBAC permissions:",
+            truncated(missing.clone(), MAX_PERMISSIONS),
+        ),
+        Err(reason) => say(format_args!(
+            "warning: RBAC permissions were not checked: {reason}"
+        )),
+    }
+    say_caveats(intents);
+}
+
+/// Runs queries until they are finished or the user aborts.
+fn inspect<T>(
+    target: &RunTarget,
+    stop: &Stop,
+    queries: impl AsyncFnOnce(&mut Inspector) -> T,
+) -> Result<T, Failed> {
+    let waiter = Waiter::new().or_exit(Exit::Failure)?;
+    let cluster = target.cluster(&waiter).or_exit(Exit::Target)?;
+    let mut inspector = Inspector::new(cluster, INSPECTION_TIMEOUT);
+    waiter.wait(async {
+        tokio::select! {
+            found = queries(&mut inspector) => Ok(found),
+            () = stop.stopped() => Err(countdown::aborted()),
+        }
+    })
+}
+
+fn say_objects(objects: &[AffectedObject]) {
+    let mut lines: Vec<String> = objects.iter().take(MAX_OBJECTS).map(describe).collect();
+    let mut omitted: BTreeMap<(Effect, &str), u64> = BTreeMap::new();
+    for object in objects.iter().skip(MAX_OBJECTS) {
+        *omitted
+            .entry((object.effect, &object.resource))
+            .or_default() += 1;
+    }
+    if !omitted.is_empty() {
+        let counts = omitted
+            .into_iter()
+            .map(|((effect, resource), count)| format!("{} {count} {resource}", verb(effect)));
+        let counts = truncated(counts.collect(), MAX_CAVEATS).join(", ");
+        lines.push(format!(
+            "and {} more: {counts}",
+            objects.len() - MAX_OBJECTS
+        ));
+    }
+    let is_certain = objects
+        .iter()
+        .all(|object| object.evidence == Evidence::Addressed);
+    let heading = format!(
+        "warning: the run would modify or delete {}{}:",
+        if is_certain { "" } else { "up to " },
+        counted(objects.len() as u64, "existing object")
+    );
+    say_list(&heading, lines);
+}
+
+fn describe(object: &AffectedObject) -> String {
+    let name = full_name(&object.namespace, &object.name);
+    let mut line = format!("{} {} {name}", verb(object.effect), object.resource);
+    if object.effect == Effect::Delete && object.resource == "namespaces" {
+        line.push_str(", with everything in it");
+    }
+    match &object.evidence {
+        Evidence::Addressed => line,
+        Evidence::SimilarName => format!("{line} (possibly: named like objects in the sample)"),
+        Evidence::Unverified(reason) => format!("{line} (if it exists; cannot check: {reason})"),
+    }
+}
+
+fn verb(effect: Effect) -> &'static str {
+    match effect {
+        Effect::Delete => "delete",
+        Effect::Modify => "modify",
+    }
+}
+
+fn say_caveats(intents: &Intents) {
+    for caveat in truncated(intents.caveats(), MAX_CAVEATS) {
+        say(format_args!("note: {}", kperf_text::line(&caveat)));
+    }
+}
+
+/// Names in the lines come from plugins and servers, and must not start lines of their own.
+fn say_list(heading: &str, lines: Vec<String>) {
+    let mut text = kperf_text::line(heading);
+    for line in lines {
+        text.push_str("\n  ");
+        text.push_str(&kperf_text::line(&line));
+    }
+    say(text);
+}
+
+/// The first `max` items, followed by the number of the others.
+fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
+    let omitted = items.len().saturating_sub(max);
+    items.truncate(max);
+    items.extend((omitted > 0).then(|| format!("and {omitted} more")));
+    items
+}
+
+fn counted(count: u64, noun: &str) -> String {
+    let plural = if count == 1 { "" } else { "s" };
+    format!("{count} {noun}{plural}")
+}

@@ -1,0 +1,77 @@
+//! Gives the user five seconds to abort a run that changes existing objects in the implicit current context.
+
+use std::{
+    io::{self, IsTerminal as _},
+    time::Duration,
+};
+
+use anyhow::anyhow;
+use kperf_cluster::preview::Intents;
+use kperf_load::Stop;
+
+use super::{Coverage, inspect, sample, say_caveats, say_objects};
+use crate::{
+    load::{
+        phases::PhaseSpec,
+        target::{RunTarget, TargetChoice},
+    },
+    process::{
+        exit::{Exit, Failed, OrExit as _},
+        waiter::Waiter,
+    },
+    terminal::say,
+};
+
+const SECONDS: u32 = 5;
+
+/// True if a user is watching, and has neither named the target nor passed `--yes`.
+pub fn is_required(choice: &TargetChoice) -> bool {
+    matches!(choice, TargetChoice::Cluster(cluster) if cluster.is_implicit && !cluster.assume_yes)
+        && io::stderr().is_terminal()
+}
+
+/// [`confirm`] for the requests of a load.
+pub fn confirm_load(target: &RunTarget, specs: &[PhaseSpec], stop: &Stop) -> Result<(), Failed> {
+    let samples = sample::sample_all(specs, Coverage::Writers);
+    confirm(target, &sample::merge(&samples), stop)
+}
+
+/// Lists the existing objects that the run would modify or delete and, if there are any, counts down. Fails if the user
+/// aborts.
+pub fn confirm(target: &RunTarget, intents: &Intents, stop: &Stop) -> Result<(), Failed> {
+    if intents.may_affect_existing() {
+        let objects = inspect(target, stop, async |inspector| {
+            inspector.affected_objects(intents).await
+        })?;
+        if !objects.is_empty() {
+            say_objects(&objects);
+            say_caveats(intents);
+            count_down(target, stop)?;
+        }
+    }
+    if stop.is_stopped() {
+        return Err(aborted());
+    }
+    Ok(())
+}
+
+fn count_down(target: &RunTarget, stop: &Stop) -> Result<(), Failed> {
+    say(format_args!(
+        "the target is {}; press Ctrl-C to abort (--yes skips this countdown)",
+        target.description
+    ));
+    Waiter::new().or_exit(Exit::Failure)?.wait(async {
+        for remaining in (1..=SECONDS).rev() {
+            say(format_args!("starting in {remaining} s"));
+            tokio::select! {
+                () = stop.stopped() => return,
+                () = tokio::time::sleep(Duration::from_secs(1)) => {}
+            }
+        }
+    });
+    Ok(())
+}
+
+pub(super) fn aborted() -> Failed {
+    Exit::Interrupted.because(anyhow!("aborted before the run; nothing was changed"))
+}

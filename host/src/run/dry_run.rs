@@ -1,0 +1,32 @@
+//! The dry run of a load: the checks of a run up to its first connection, then the plan and the preview.
+
+use kperf_load::Stop;
+
+use super::job::Job;
+use crate::{
+    load::{
+        access,
+        phases::{PhaseSpec, check_instances, shards},
+        preview::{self, Preview},
+    },
+    output::{export::ExportTarget, live::Live},
+    process::exit::{Exit, Failed},
+};
+
+/// Sends none of the load's requests, and opens no output.
+pub fn dry_run_load(job: &Job, specs: &[PhaseSpec], live: &Live) -> Result<Exit, Failed> {
+    job.outputs.iter().try_for_each(ExportTarget::check)?;
+    let is_simulator = job.access.is_harmless;
+    let (shards, _) = shards(job.load.shards, job.load.conns, specs, is_simulator);
+    check_instances(specs, shards)?;
+    access::try_out(specs)?;
+    if !is_simulator {
+        access::check(specs, &job.access)?;
+    }
+    let cluster = preview::dry_run_cluster(&job.target)?;
+    let intents = preview::say_plan("plan:", specs);
+    let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
+    preview::say_dry_run(preview.transpose()?.as_ref(), &intents);
+    live.say("this can be sent; it was a dry run");
+    Ok(Exit::Success)
+}

@@ -1,0 +1,49 @@
+//! Declares the changes of an incident in a dry run. The host denies each call, and records it for its preview.
+
+use kperf_sdk::benchmark::prelude::*;
+
+use crate::{
+    file::{Incident, What},
+    scene,
+};
+
+/// Deletions that are declared of one entry.
+const MAX_DELETIONS: u64 = 1000;
+
+/// Must only be called in a dry run.
+pub(crate) fn declare(incident: &Incident) {
+    cluster::create_namespace(&incident.namespace, &[]).ok();
+    let mut operations = Vec::new();
+    for objects in &incident.objects {
+        operations.push(Operation::create(&objects.manifest));
+    }
+    for happening in &incident.happens {
+        match &happening.what {
+            What::Objects(objects) => {
+                operations.push(Operation::create(&objects.manifest));
+                // The incident ends with deletions by name, which also hit objects that existed before. Its own namespace
+                // is new, so one deletion there suffices to check the permission.
+                let is_own = objects.manifest["metadata"]["namespace"] == *incident.namespace;
+                let max = if is_own { 1 } else { MAX_DELETIONS };
+                let indices = 0..objects.count(incident.times.during).min(max);
+                operations.extend(indices.map(|index| scene::deletion(objects, index)));
+            }
+            What::Webhook(slow) => {
+                operations.push(Operation::create(&json!({
+                    "apiVersion": "admissionregistration.k8s.io/v1",
+                    "kind": "ValidatingWebhookConfiguration",
+                    "metadata": {"name": happening.name},
+                })));
+                operations.extend(slow.converts.iter().map(|definition| {
+                    let kind = Kind::new("apiextensions.k8s.io/v1", "CustomResourceDefinition");
+                    Operation::merge_patch(kind, "", definition, &json!({}))
+                }));
+            }
+            What::Load(_) | What::Command(_) => {}
+        }
+    }
+    let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));
+    for operation in operations {
+        bulk.push(&[Action::of(operation)]).ok();
+    }
+}

@@ -1,0 +1,41 @@
+//! Declares changes in a dry run. The host denies each change, and records it for its preview of the affected objects and
+//! the required permissions.
+
+use kperf_sdk::benchmark::prelude::*;
+
+/// Operations in one call of the host.
+const CHUNK: usize = 100;
+
+/// Does nothing outside a dry run, where the host would perform the operations.
+pub fn declare(context: &RunContext, operations: impl IntoIterator<Item = Operation>) {
+    if !context.dry_run {
+        return;
+    }
+    let bulk = Bulk::new(&BulkOptions::unpaced("dry run", 1));
+    let mut actions = operations.into_iter().map(Action::of).peekable();
+    while actions.peek().is_some() {
+        let chunk: Vec<Action> = actions.by_ref().take(CHUNK).collect();
+        // The denial is expected.
+        bulk.push(&chunk).ok();
+    }
+}
+
+/// A creation for [`declare`], which needs no complete manifest.
+pub fn creation(kind: &Kind, namespace: &str) -> Operation {
+    Operation::create(&json!({
+        "apiVersion": kind.api_version,
+        "kind": kind.kind,
+        "metadata": {"generateName": "dry-run-", "namespace": namespace},
+    }))
+}
+
+pub fn namespace_creation() -> Operation {
+    creation(&Kind::new("v1", "Namespace"), "")
+}
+
+/// Warns that the preview lacks objects. The dry run goes on, because a missing permission must not fail it.
+pub fn warn_incomplete(place: &str, failure: &Failure) {
+    let reason = &failure.message;
+    let message = format!("{place}: cannot list the objects that it would change: {reason}");
+    run::report_finding("warning", "dry-run", &message);
+}

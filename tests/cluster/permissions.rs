@@ -1,0 +1,88 @@
+//! A dry run names the RBAC permissions that the user lacks.
+
+use kperf_control_plane::{ControlPlane, Options};
+use kperf_tests::{Ran, kperf, skip};
+use serde_json::json;
+
+const PROFILE: &str = "version: 1
+specs:
+  - total: 100
+    requests:
+      - {shares: 1, put: {version: v1, resource: configmaps, namespace: default, name: settings, keySpaceSize: 10, payloadSize: 20}}
+      - {shares: 1, quorumGet: {version: v1, resource: secrets, namespace: default, name: permitted}}
+      - {shares: 1, staleList: {version: v1, resource: nodes}}
+";
+
+const DELETE_JOB: &str = "jobs:
+  - {name: remove, jobType: delete, qps: 5, burst: 5, objects: [{kind: ConfigMap, labelSelector: {app: shop}}]}
+";
+
+fn missing(ran: &Ran) -> Vec<&str> {
+    let lines = ran.stderr.lines();
+    let list = lines.skip_while(|line| !line.contains("missing RBAC permissions:"));
+    list.skip(1)
+        .map_while(|line| line.strip_prefix("  "))
+        .collect()
+}
+
+#[test]
+fn dry_run_warns_about_missing_permissions() {
+    if skip("a control plane") {
+        return;
+    }
+    let plane = ControlPlane::start(Options::api_server().own()).unwrap();
+    let rbac = "/apis/rbac.authorization.k8s.io/v1/namespaces/default";
+    for (path, object) in [
+        (
+            "/api/v1/namespaces/default/configmaps".to_owned(),
+            json!({"metadata": {"name": "settings-3", "labels": {"app": "shop"}}}),
+        ),
+        (
+            format!("{rbac}/roles"),
+            json!({"metadata": {"name": "reader"}, "rules": [
+                {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["list"]},
+                {"apiGroups": [""], "resources": ["secrets"], "verbs": ["get"], "resourceNames": ["permitted"]},
+            ]}),
+        ),
+        (
+            format!("{rbac}/rolebindings"),
+            json!({
+                "metadata": {"name": "reader"},
+                "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "Role", "name": "reader"},
+                "subjects": [{"kind": "User", "name": "reader"}],
+            }),
+        ),
+    ] {
+        let client = plane.client().unwrap();
+        client.post(&path, &object).unwrap().success().unwrap();
+    }
+    let kperf = kperf!();
+    kperf.write("profile.yaml", PROFILE);
+    kperf.write("delete.yml", DELETE_JOB);
+    let dry_run = |file: &str, kubeconfig: &std::path::Path| {
+        let kubeconfig = kubeconfig.to_str().unwrap();
+        kperf
+            .run(&["run", file, "--dry-run", "--kubeconfig", kubeconfig])
+            .expect(0)
+    };
+
+    for file in ["profile.yaml", "delete.yml"] {
+        let ran = dry_run(file, &plane.kubeconfig());
+        ran.says(&[
+            "configmaps default/settings-3\n",
+            "found no missing RBAC permission",
+        ]);
+    }
+    let reader = plane.kubeconfig_for_user("reader", &[]).unwrap();
+    let ran = dry_run("profile.yaml", &reader);
+    ran.says(&["modify configmaps default/settings-3\n"]);
+    assert_eq!(
+        missing(&ran),
+        ["update configmaps in default", "list nodes"]
+    );
+    let ran = dry_run("delete.yml", &reader);
+    assert_eq!(
+        missing(&ran),
+        ["list configmaps", "watch configmaps", "delete configmaps"]
+    );
+}

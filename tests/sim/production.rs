@@ -1,0 +1,118 @@
+//! Safety on a production cluster: the target is named, a dry run previews the changes, and a terminal counts down.
+
+mod countdown;
+mod dry_run;
+mod target;
+
+use std::process::Command;
+
+use kperf_control_plane::Client;
+use kperf_tests::{Kperf, Program, Ran, SimServer, kperf};
+use serde_json::{Value, json};
+
+const CONTEXT: &str = "arn:aws:eks:eu-west-1:123456789012:cluster/prod-eu-1";
+
+/// Replaces the ConfigMaps `settings-0` to `settings-9`.
+const PUT: &str = "version: 1
+specs:
+  - total: 40
+    requests:
+      - {shares: 1, put: {version: v1, resource: configmaps, namespace: shop, name: settings, keySpaceSize: 10, payloadSize: 20}}
+";
+
+const DELETE_JOB: &str = "jobs:
+  - name: remove
+    jobType: delete
+    qps: 50
+    burst: 50
+    objects:
+      - {kind: ConfigMap, labelSelector: {app: shop}}
+";
+
+/// A simulator with somebody else's objects, and `prod.yaml`, whose current context leads to it.
+struct Production {
+    kperf: Kperf,
+    server: SimServer,
+    client: Client,
+}
+
+impl Production {
+    fn new() -> Self {
+        let kperf = kperf!();
+        let server = kperf.sim(&[
+            "--objects",
+            "nodes=2,pods=1,kubevirt=true",
+            "--audit-log",
+            "audit.log",
+        ]);
+        let kubeconfig = std::fs::read_to_string(&server.kubeconfig).unwrap();
+        kperf.write("prod.yaml", &kubeconfig.replace("kperf-sim", CONTEXT));
+        kperf.write("put.yaml", PUT);
+        kperf.write("delete.yml", DELETE_JOB);
+        let put: String = PUT.lines().map(|line| format!("  {line}\n")).collect();
+        kperf.write("group.yaml", &format!("count: 2\nloadProfile:\n{put}"));
+        let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+        let production = Self {
+            kperf,
+            server,
+            client,
+        };
+        let namespace =
+            json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "shop"}});
+        production.create("/api/v1/namespaces", &namespace);
+        production.create_config_map("settings-3", "shop");
+        production.create_config_map("settings-7", "shop");
+        production.create_config_map("settings-15", "other");
+        production
+    }
+
+    fn create(&self, path: &str, object: &Value) {
+        self.client.post(path, object).unwrap().success().unwrap();
+    }
+
+    fn create_config_map(&self, name: &str, app: &str) {
+        let metadata = json!({"name": name, "labels": {"app": app}});
+        let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata});
+        self.create("/api/v1/namespaces/shop/configmaps", &object);
+    }
+
+    /// A command for which the simulator is the implicit current context.
+    fn command(&self, words: &str) -> Command {
+        let words: Vec<&str> = words.split_whitespace().collect();
+        let mut command = self.kperf.command(&words);
+        command.env("KUBECONFIG", self.kperf.path("prod.yaml"));
+        command
+    }
+
+    #[track_caller]
+    fn run(&self, words: &str) -> Ran {
+        Program::start(self.command(words)).end()
+    }
+
+    /// The audit events so far, once a marker request shows that the log is up to date.
+    fn events(&self) -> Vec<Value> {
+        let read = || std::fs::read_to_string(self.kperf.path("audit.log")).unwrap();
+        let marker = format!("marker-{}", read().len());
+        self.client.get(&format!("/api/v1/nodes/{marker}")).unwrap();
+        let log = kperf_tests::eventually("the marker in the audit log", || {
+            let log = read();
+            if log.contains(&marker) {
+                Ok(log)
+            } else {
+                Err(log)
+            }
+        });
+        log.lines()
+            .filter(|line| !line.contains("marker-"))
+            .filter_map(|line| serde_json::from_str(line).ok())
+            .collect()
+    }
+
+    fn writes(&self) -> usize {
+        let is_write = |event: &&Value| {
+            let is_read = ["get", "list", "watch"].contains(&event["verb"].as_str().unwrap());
+            !is_read && !event["requestURI"].as_str().unwrap().contains("dryRun=")
+        };
+        self.events().iter().filter(is_write).count()
+    }
+}

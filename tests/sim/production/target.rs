@@ -1,0 +1,105 @@
+//! The line that names the target, and protected contexts.
+
+use kperf_tests::Program;
+
+use super::{CONTEXT, Production};
+
+/// One of each command that contacts a cluster. Some fail later, because the simulator runs no pods.
+const COMMANDS: [&str; 15] = [
+    "run --plugin stale_list --total 2",
+    "run put.yaml put.yaml --dry-run",
+    "run delete.yml --dry-run",
+    "runner run --config put.yaml",
+    "search put.yaml --dry-run",
+    "bench list_configmaps --dry-run",
+    "rg run --local 1 --runnergroup group.yaml --server-metrics off",
+    "rg status",
+    "rg result",
+    "rg delete",
+    "cleanup --list",
+    "vc nodepool list",
+    "data configmap list",
+    "warmup --core-warmup-ready-threshold 1",
+    "net launch --benchmark iperf3-tcp --worker-image image --dry-run",
+];
+
+#[test]
+fn every_command_names_its_target_once() {
+    let production = Production::new();
+    let url = &production.server.url;
+    let expected = format!("target: context {CONTEXT:?}, server {url}, user {CONTEXT:?}");
+    for words in COMMANDS {
+        let ran = production.run(words);
+        let lines = ran.stderr.lines();
+        let named: Vec<&str> = lines.filter(|line| line.starts_with("target:")).collect();
+        assert_eq!(named, [&expected], "{words}: {ran:?}");
+        assert!(!ran.stdout.contains("target:"), "{words}: {ran:?}");
+    }
+}
+
+#[test]
+fn target_is_named_before_the_first_request_and_without_secrets() {
+    let kperf = kperf_tests::kperf!();
+    // Accepts connections, and never responds.
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let server = format!("http://{address}");
+    let mut command = kperf.command(&["cleanup", "--list", "--server", &server]);
+    command.env("KPERF_TOKEN", "hunter2");
+    let mut waiting = Program::start(command);
+    waiting.until_says(&format!(
+        "target: context none, server {server}, user of the bearer token"
+    ));
+    assert!(!waiting.said().contains("hunter2"));
+
+    for url in [
+        format!("http://admin:hunter2@{address}"),
+        format!("{server}/?token=hunter2"),
+    ] {
+        let ran = kperf
+            .run(&["cleanup", "--list", "--server", &url])
+            .expect(4);
+        assert!(!ran.stderr.contains("hunter2"), "{ran:?}");
+    }
+}
+
+#[test]
+fn protected_context_receives_no_request() {
+    let production = Production::new();
+    let before = production.events().len();
+    let implicit = COMMANDS.map(str::to_owned);
+    let explicit = [
+        "--yes",
+        "--kubeconfig prod.yaml",
+        &format!("--context {CONTEXT}"),
+    ];
+    let explicit = explicit.map(|flags| format!("run put.yaml {flags}"));
+    for words in implicit.iter().chain(&explicit) {
+        let mut command = production.command(words);
+        command.env("KPERF_PROTECTED_CONTEXTS", "staging, arn:*/prod-*");
+        let ran = Program::start(command).end().expect(2);
+        ran.says(&[CONTEXT, "--allow-protected-context"]);
+    }
+    assert_eq!(production.events().len(), before);
+}
+
+#[test]
+fn flag_unlocks_protected_context_also_for_local_runners() {
+    let production = Production::new();
+    for (patterns, words) in [
+        ("*", "cleanup --list --allow-protected-context"),
+        (
+            "*",
+            "rg run --local 2 --runnergroup group.yaml --allow-protected-context",
+        ),
+        ("*", "rg run --local 2 --runnergroup group.yaml --sim"),
+        ("*", "validate put.yaml delete.yml"),
+        ("prod-*", "cleanup --list"),
+    ] {
+        let lists = "count: 2\nloadProfile: {version: 1, specs: [{total: 4, requests: [{shares: 1, staleList: {version: v1, resource: pods}}]}]}";
+        production.kperf.write("group.yaml", lists);
+        let mut command = production.command(words);
+        command.env("KPERF_PROTECTED_CONTEXTS", patterns);
+        let _ = Program::start(command).end().expect(0);
+    }
+}
