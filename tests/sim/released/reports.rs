@@ -39,7 +39,10 @@ fn reports_are_merged_and_compared() {
         let name = file.to_str().unwrap();
         let before = json(&file);
         let merge = ["merge", name, "--output", "json=merged.json"];
-        let _ = kperf.run(&merge).expect(0);
+        let is_inconclusive = before["answer"]["outcome"] == "no-answer";
+        let _ = kperf
+            .run(&merge)
+            .expect(if is_inconclusive { 3 } else { 0 });
         assert_valid(&kperf, "merged.json");
         let merged = kperf.json("merged.json");
         for count in ["sent", "succeeded", "failed"] {

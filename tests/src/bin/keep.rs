@@ -19,16 +19,18 @@ struct Arguments {
     kperf: PathBuf,
 }
 
-/// Runs whose reports are kept, by name.
-const RUNS: [(&str, &str); 3] = [
-    ("benchmark", "run --plugin pod_startup_latency --sim"),
+/// Name, command line and expected exit code of each run whose report is stored.
+const RUNS: [(&str, &str, i32); 3] = [
+    ("benchmark", "run --plugin pod_startup_latency --sim", 0),
     (
         "load",
         "run --plugin stale_list --sim --total 200 --raw-data --label a=b",
+        0,
     ),
     (
         "refused",
-        "run --plugin stale_get --set name=none --sim --total 20",
+        "run --plugin stale_list --sim --sim-faults 5xx=1 --total 20",
+        3,
     ),
 ];
 
@@ -50,13 +52,13 @@ fn main() -> anyhow::Result<()> {
     let schema = "report-v1.schema.json";
     let published = repository().join("sdk/report").join(schema);
     fs::copy(published, reports.join(schema))?;
-    for (name, run) in RUNS {
+    for (name, run, exit_code) in RUNS {
         let output = format!(
             "json={}",
             reports.join(name).with_extension("json").display()
         );
         let words: Vec<&str> = run.split(' ').chain(["--output", &output]).collect();
-        let _ = kperf.run(&words).expect(0);
+        let _ = kperf.run(&words).expect(exit_code);
     }
     Ok(())
 }

@@ -1,0 +1,4 @@
+benchmark: qperf-tcp
+samples: 2
+parameters: {durationSeconds: 1}
+pairs: {paths: [loopback, loopback6]}
