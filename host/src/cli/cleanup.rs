@@ -35,7 +35,7 @@ pub fn run(args: &CleanupArgs, live: &Live) -> Result<Exit, Failed> {
         cluster, waiter, ..
     } = &connect(&args.target, Waiter::new().or_exit(Exit::Failure)?)?;
     let Some(id) = id else {
-        return waiter.wait(list::run(cluster, live));
+        return waiter.wait(list::run(cluster, args.timeout, live));
     };
     // Runner groups go first, as they send load; node pools last, as pods run on them.
     let groups = waiter.wait(delete_groups(cluster, &id, args.timeout, live));
@@ -61,11 +61,12 @@ pub struct CleanupArgs {
     /// node pools go too.
     #[arg(long, value_name = "ID", required_unless_present = "list")]
     pub run: Option<String>,
-    /// Show the runs that left namespaces, runner groups (`runnergroup/NAME`) or node pools (`nodepool/NAME`) behind, and
-    /// delete nothing. Runs that go on have theirs, too.
+    /// List the runs for which --run would delete something, and delete nothing. Each line has the id, the age, and what is
+    /// left: namespaces, other objects (`objects/RESOURCE=COUNT`), runner groups (`runnergroup/NAME`) and node pools
+    /// (`nodepool/NAME`). Runs that are still in progress are listed too.
     #[arg(long, conflicts_with = "run")]
     pub list: bool,
-    /// Longest time for deleting.
+    /// Longest time for deleting, or for listing.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]

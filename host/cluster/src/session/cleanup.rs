@@ -8,6 +8,8 @@
 mod found;
 mod leftovers;
 mod look;
+mod runs;
+mod search;
 mod sweep;
 
 use std::{collections::BTreeMap, fmt, time::Duration};
@@ -20,7 +22,8 @@ use crate::{
 pub use crate::session::objects::RunObjects;
 pub(crate) use found::what_holds;
 pub(crate) use leftovers::age;
-pub use leftovers::{FoundRun, StartedGroup, runs, started_groups};
+pub use leftovers::{StartedGroup, started_groups};
+pub use runs::{FoundRun, FoundRuns, runs};
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Left {

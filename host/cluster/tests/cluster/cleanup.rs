@@ -211,11 +211,11 @@ async fn a_server_that_is_silent_is_an_error_in_time() {
 async fn runs_are_listed() {
     let test = TestCluster::start().await;
     fill(&test).await;
-    let mut found = runs(&test.cluster).await.unwrap();
-    found.sort_by(|a, b| a.run.cmp(&b.run));
+    let found = runs(&test.cluster, Duration::from_secs(60)).await.unwrap();
     let names: Vec<_> = found
+        .runs
         .iter()
-        .map(|found| (found.run.as_str(), found.namespaces.join(" ")))
+        .map(|(id, run)| (id.as_str(), run.namespaces.join(" ")))
         .collect();
     assert_eq!(
         names,
@@ -224,7 +224,7 @@ async fn runs_are_listed() {
             ("r1-other", "theirs".to_owned())
         ]
     );
-    assert!(found.iter().all(|found| found.age.is_some()));
+    assert!(found.runs.values().all(|run| run.age.is_some()));
 }
 
 #[tokio::test]

@@ -1,7 +1,7 @@
-//! What runs have left in a cluster: their namespaces, and runner groups that they started.
+//! Finds the runner groups that runs have started.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     time::{Duration, SystemTime},
 };
 
@@ -13,40 +13,6 @@ use crate::{
     api::{ApiFailure, Cluster, Code, Scope},
     session::Session,
 };
-
-/// A run that has namespaces.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct FoundRun {
-    /// From the label; values that are no id are left out.
-    pub run: RunId,
-    pub namespaces: Vec<String>,
-    /// Age of the oldest namespace.
-    pub age: Option<Duration>,
-}
-
-/// Oldest first.
-pub async fn runs(cluster: &Cluster) -> Result<Vec<FoundRun>, ApiFailure> {
-    let namespaces = cluster.kind("v1", "Namespace").await?;
-    let scope = Scope::default().labels(RUN_LABEL);
-    let mut by_run: BTreeMap<RunId, FoundRun> = BTreeMap::new();
-    for metadata in cluster.metadata(&namespaces, &scope).await? {
-        let label = metadata["labels"][RUN_LABEL].as_str();
-        let Some(run) = label.and_then(|text| text.parse::<RunId>().ok()) else {
-            continue;
-        };
-        let found = by_run.entry(run.clone()).or_insert_with(|| FoundRun {
-            run,
-            namespaces: Vec::new(),
-            age: None,
-        });
-        let name = metadata["name"].as_str().unwrap_or_default();
-        found.namespaces.push(name.to_owned());
-        found.age = found.age.max(age(&metadata["creationTimestamp"]));
-    }
-    let mut runs: Vec<FoundRun> = by_run.into_values().collect();
-    runs.sort_by_key(|found| std::cmp::Reverse(found.age));
-    Ok(runs)
-}
 
 /// A runner group that a run has started for its load.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,10 +5,14 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use serde_json::Value;
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{RunObjects, found::Found};
+use super::{
+    RunObjects,
+    found::Found,
+    search::{fold_metadata, timely},
+};
 use crate::{
     access::run::RunId,
-    api::{ApiFailure, Cluster, Code, DeleteOptions, Pages, Resource, Scope, json::full_name},
+    api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, json::full_name},
 };
 
 /// No object has this label, so that its absence selects all objects.
@@ -61,19 +65,6 @@ pub(super) fn is_passing(failure: &ApiFailure) -> bool {
         Code::Throttled | Code::Timeout | Code::Unreachable | Code::Conflict
     ) || failure.status >= 500
         || failure.status == 410
-}
-
-pub(super) async fn timely<T>(
-    until: Instant,
-    call: impl Future<Output = Result<T, ApiFailure>>,
-) -> Result<T, ApiFailure> {
-    match tokio::time::timeout_at(until, call).await {
-        Ok(result) => result,
-        Err(_) => Err(ApiFailure::own(
-            Code::Timeout,
-            "the time for cleaning up was over before the server answered",
-        )),
-    }
 }
 
 #[derive(Clone, Debug)]
@@ -144,19 +135,9 @@ impl Looker {
     }
 
     async fn list_in(&self, resource: &Resource, namespace: &str) -> Result<Labelled, ApiFailure> {
-        let mut pages = Pages::of_metadata(resource, &self.labelled_in(namespace))?;
-        let mut found = Labelled::default();
-        while let Some(request) = pages.request() {
-            let answer = timely(self.until, self.cluster.send(request)).await;
-            let Some(page) = pages.read(answer)? else {
-                found = Labelled::default();
-                continue;
-            };
-            for object in &page {
-                self.sort(resource, &object["metadata"], &mut found);
-            }
-        }
-        Ok(found)
+        let scope = self.labelled_in(namespace);
+        let add = |found: &mut Labelled, metadata: &Value| self.sort(resource, metadata, found);
+        fold_metadata(&self.cluster, resource, &scope, self.until, add).await
     }
 
     fn labelled_in(&self, namespace: &str) -> Scope {

@@ -11,7 +11,8 @@ use tokio::{task::JoinSet, time::Instant};
 use super::{
     CleanProgress, CleanReport, Left, RunObjects,
     found::Found,
-    look::{Look, Looker, Target, is_passing, timely},
+    look::{Look, Looker, Target, is_passing},
+    search::{CONCURRENCY, deletable_resources},
 };
 use crate::{
     access::run::{RUN_LABEL, RunId},
@@ -22,8 +23,6 @@ use crate::{
 const SETTLE: Duration = Duration::from_secs(2);
 /// First and longest pause between two looks at the same kinds.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
-/// Kinds looked at at once.
-const PARALLEL: usize = 16;
 /// Most objects of each resource that are reported by name.
 const MAX_NAMED: usize = 100;
 const ERRORS_KEPT: usize = 20;
@@ -105,7 +104,7 @@ impl<'a> Sweep<'a> {
         }
         let mut pause = PAUSES.0;
         let resources = loop {
-            match timely(self.deadline, self.cluster.resources()).await {
+            match deletable_resources(self.cluster, self.deadline).await {
                 Ok(resources) => break resources,
                 Err(failure) if !is_passing(&failure) => return Err(failure),
                 Err(failure) => {
@@ -119,10 +118,6 @@ impl<'a> Sweep<'a> {
         };
         Ok(resources
             .into_iter()
-            // The server makes Events, and deletes them after a while.
-            .filter(|resource| {
-                resource.can("list") && resource.can("delete") && resource.plural != "events"
-            })
             .map(|resource| Target {
                 resource: Arc::new(resource),
                 namespaces: BTreeSet::new(),
@@ -230,7 +225,7 @@ impl<'a> Sweep<'a> {
             let mut next = targets.into_iter();
             let mut unfinished = Vec::new();
             loop {
-                while looked.len() < PARALLEL
+                while looked.len() < CONCURRENCY
                     && let Some(target) = next.next()
                 {
                     let looker = Arc::clone(&looker);

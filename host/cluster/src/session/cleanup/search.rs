@@ -1,0 +1,58 @@
+//! The search for labelled objects. Deleting a run and listing runs share it, so that both find the same objects.
+
+use serde_json::Value;
+use tokio::time::Instant;
+
+use crate::api::{ApiFailure, Cluster, Code, Pages, Resource, Scope};
+
+/// Resources that are searched concurrently.
+pub(super) const CONCURRENCY: usize = 16;
+
+pub(super) async fn timely<T>(
+    until: Instant,
+    call: impl Future<Output = Result<T, ApiFailure>>,
+) -> Result<T, ApiFailure> {
+    match tokio::time::timeout_at(until, call).await {
+        Ok(result) => result,
+        Err(_) => Err(ApiFailure::own(
+            Code::Timeout,
+            "the time for cleaning up was over before the server answered",
+        )),
+    }
+}
+
+/// All resources in which a run without a record may have objects, custom resources included.
+pub(super) async fn deletable_resources(
+    cluster: &Cluster,
+    deadline: Instant,
+) -> Result<Vec<Resource>, ApiFailure> {
+    let mut resources = timely(deadline, cluster.resources()).await?;
+    // Events expire by themselves.
+    resources.retain(|resource| {
+        resource.can("list") && resource.can("delete") && resource.plural != "events"
+    });
+    Ok(resources)
+}
+
+/// Folds the metadata of all objects in the scope into a `T`, page by page.
+pub(super) async fn fold_metadata<T: Default>(
+    cluster: &Cluster,
+    resource: &Resource,
+    scope: &Scope,
+    deadline: Instant,
+    add: impl Fn(&mut T, &Value),
+) -> Result<T, ApiFailure> {
+    let mut pages = Pages::of_metadata(resource, scope)?;
+    let mut result = T::default();
+    while let Some(request) = pages.request() {
+        let response = timely(deadline, cluster.send(request)).await;
+        let Some(page) = pages.read(response)? else {
+            result = T::default();
+            continue;
+        };
+        for object in &page {
+            add(&mut result, &object["metadata"]);
+        }
+    }
+    Ok(result)
+}

@@ -1,0 +1,55 @@
+//! `cleanup --list` under the RBAC of a real API server.
+
+use kperf_control_plane::{ControlPlane, Options};
+use kperf_tests::{eventually, kperf};
+use serde_json::json;
+
+use crate::admin;
+
+#[test]
+fn names_the_resources_that_it_may_not_list() {
+    let Some(plane) = ControlPlane::start_or_skip(Options::api_server().own()).unwrap() else {
+        return;
+    };
+    let client = plane.client().unwrap();
+    let create = |path: &str, object| client.post(path, &object).unwrap().success().unwrap();
+    let rbac = "/apis/rbac.authorization.k8s.io/v1";
+    let metadata = |run: &str| json!({"name": run, "labels": {"kperf-host.io/run": run}});
+    create("/api/v1/nodes", json!({"metadata": metadata("visible")}));
+    let rules =
+        json!([{"apiGroups": [""], "resources": ["namespaces", "nodes"], "verbs": ["list"]}]);
+    create(
+        &format!("{rbac}/clusterroles"),
+        json!({"metadata": metadata("hidden"), "rules": rules}),
+    );
+    let binding = json!({
+        "metadata": {"name": "viewer"},
+        "roleRef": {"kind": "ClusterRole", "name": "hidden"},
+        "subjects": [{"kind": "User", "name": "viewer"}],
+    });
+    create(&format!("{rbac}/clusterrolebindings"), binding);
+
+    let kperf = kperf!();
+    let text = std::fs::read_to_string(admin(&plane)).unwrap();
+    let mut config: serde_json::Value = serde_json::from_str(&text).unwrap();
+    config["users"][0]["user"]["as"] = json!("viewer");
+    kperf.write("viewer.kubeconfig", &config.to_string());
+    let list = |kubeconfig: &str| kperf.run(&["cleanup", "--list", "--kubeconfig", kubeconfig]);
+    let listed = eventually("the binding takes effect", || {
+        let listed = list("viewer.kubeconfig");
+        let is_complete =
+            listed.stdout.starts_with("visible\t") && !listed.stderr.contains("error:");
+        let stderr = listed.stderr.clone();
+        is_complete.then_some(listed).ok_or(stderr)
+    });
+    assert_eq!(listed.stdout.lines().count(), 1, "{}", listed.stdout);
+    listed.expect(0).says(&[
+        "not permitted",
+        "clusterroles.rbac.authorization.k8s.io",
+        "leases.coordination.k8s.io",
+    ]);
+
+    let listed = list(&admin(&plane)).expect(0);
+    assert_eq!(listed.stdout.lines().count(), 2, "{}", listed.stdout);
+    assert!(!listed.stderr.contains("incomplete"), "{}", listed.stderr);
+}

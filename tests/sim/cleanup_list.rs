@@ -1,0 +1,122 @@
+//! `cleanup --list` finds every run for which `cleanup --run` would delete something.
+
+use kperf_control_plane::Client;
+use kperf_tests::{User, kperf};
+use serde_json::{Value, json};
+
+fn create(client: &Client, path: &str, kind: &str, name: &str, run: &str, mut object: Value) {
+    let version = match path.split('/').collect::<Vec<_>>()[..] {
+        ["", "apis", group, version, ..] => format!("{group}/{version}"),
+        _ => "v1".to_owned(),
+    };
+    object["apiVersion"] = json!(version);
+    object["kind"] = json!(kind);
+    object["metadata"] = json!({"name": name});
+    if !run.is_empty() {
+        object["metadata"]["labels"] = json!({"kperf-host.io/run": run});
+    }
+    client.post(path, &object).unwrap().success().unwrap();
+}
+
+/// The run and its entries, for each line.
+fn list(user: User<'_>) -> Vec<(String, String)> {
+    let stdout = user.types("cleanup --list").expect(0).stdout;
+    let lines = stdout.lines().map(|line| {
+        let [run, _age, left] = line.split('\t').collect::<Vec<_>>()[..] else {
+            panic!("{stdout}");
+        };
+        (run.to_owned(), left.to_owned())
+    });
+    lines.collect()
+}
+
+#[test]
+fn lists_runs_without_a_namespace() {
+    let kperf = kperf!();
+    let server = kperf.sim(&[]);
+    let user = User {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    let definition = json!({"spec": {
+        "group": "example.com", "scope": "Namespaced", "names": {"plural": "widgets", "kind": "Widget"},
+        "versions": [{"name": "v1", "served": true, "storage": true, "schema": {"openAPIV3Schema": {"type": "object"}}}],
+    }});
+    let definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+    create(
+        &client,
+        definitions,
+        "CustomResourceDefinition",
+        "widgets.example.com",
+        "",
+        definition,
+    );
+    let cases = [
+        ("/api/v1/nodes", "Node", "nodes"),
+        (
+            "/api/v1/namespaces/default/configmaps",
+            "ConfigMap",
+            "configmaps",
+        ),
+        (
+            "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases",
+            "Lease",
+            "leases.coordination.k8s.io",
+        ),
+        (
+            "/apis/rbac.authorization.k8s.io/v1/clusterroles",
+            "ClusterRole",
+            "clusterroles.rbac.authorization.k8s.io",
+        ),
+        (
+            "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
+            "FlowSchema",
+            "flowschemas.flowcontrol.apiserver.k8s.io",
+        ),
+        (
+            "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+            "ValidatingWebhookConfiguration",
+            "validatingwebhookconfigurations.admissionregistration.k8s.io",
+        ),
+        (
+            "/apis/example.com/v1/namespaces/default/widgets",
+            "Widget",
+            "widgets.example.com",
+        ),
+    ];
+    for (path, kind, resource) in cases {
+        let run = kind.to_lowercase();
+        for name in ["first", "second"] {
+            create(&client, path, kind, name, &run, json!({}));
+        }
+        assert_eq!(list(user), [(run.clone(), format!("objects/{resource}=2"))]);
+        let cleaned = user.types(&format!("cleanup --run {run}")).expect(0);
+        cleaned.says(&[&format!("deleted 2 {resource}")]);
+    }
+    assert_eq!(list(user), []);
+}
+
+#[test]
+fn a_namespace_stands_for_its_contents() {
+    let kperf = kperf!();
+    let server = kperf.sim(&[]);
+    let user = User {
+        kperf: &kperf,
+        kubeconfig: server.kubeconfig(),
+    };
+    let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
+    for (path, kind, name) in [
+        ("/api/v1/namespaces", "Namespace", "own"),
+        ("/api/v1/namespaces/own/configmaps", "ConfigMap", "inside"),
+        (
+            "/api/v1/namespaces/default/configmaps",
+            "ConfigMap",
+            "outside",
+        ),
+    ] {
+        create(&client, path, kind, name, "r1", json!({}));
+    }
+    let expected = ("r1".to_owned(), "own,objects/configmaps=1".to_owned());
+    assert_eq!(list(user), [expected]);
+}
