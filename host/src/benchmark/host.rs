@@ -18,12 +18,11 @@ use kperf_cluster::{
 use kperf_load::{Stop, plan::Target};
 use kperf_runtime::{Failure, benchmark::Refuse, failure};
 use parking_lot::Mutex;
-use tokio::sync::Semaphore;
 
 use super::{
     Benchmark,
     board::Board,
-    cluster::{call::Calls, webhook::MAX_WEBHOOKS},
+    cluster::{call::Calls, webhook::Webhooks},
     is_own_simulator,
     load::Loads,
     nodes::Pools,
@@ -50,13 +49,14 @@ pub(super) struct Host {
     pub(super) reported: Arc<Reported>,
     pub(super) board: Arc<Board>,
     pub(super) target: Target,
+    /// True if the target is a simulator that was started for this run.
+    pub(super) targets_simulator: bool,
     /// Times that the plugin sees count from here.
     pub(super) epoch: Instant,
     pub(super) server_version: Option<(String, String)>,
     /// True once the benchmark has changed something or sent a load.
     pub(super) has_begun: AtomicBool,
-    /// Room for more webhooks.
-    pub(super) webhooks: Arc<Semaphore>,
+    pub(super) webhooks: Webhooks,
     /// Empty unless this is a dry run.
     pub(super) declared: Arc<Mutex<Declared>>,
     pub(super) calls: Calls,
@@ -88,8 +88,9 @@ impl Host {
         let cluster = reachable(run, waiter)?;
         let id: RunId = run.id.parse().or_exit(Exit::Failure)?;
         let grants = run.job.access.policy.grants.clone();
+        let targets_simulator = is_own_simulator(run, &benchmark);
         let access = Access {
-            is_harmless: is_own_simulator(run, &benchmark),
+            is_harmless: targets_simulator,
             ..Access::of_benchmark(grants, &id, benchmark.is_bundled)
         };
         let target = run.target.server.clone();
@@ -109,10 +110,11 @@ impl Host {
             reported,
             board: Arc::new(Board::new(live.is_plain())),
             target,
+            targets_simulator,
             epoch,
             server_version,
             has_begun: AtomicBool::new(false),
-            webhooks: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
+            webhooks: Webhooks::default(),
             declared: Arc::default(),
             calls: Calls::default(),
             loads: Loads::new(run, plugins),

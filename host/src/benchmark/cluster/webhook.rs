@@ -1,10 +1,11 @@
 //! Webhooks of a benchmark: HTTPS servers of this process, each with a certificate of its own, that API servers call.
 
+mod body;
+mod listener;
+
 use std::{
     convert::Infallible,
     error::Error,
-    io,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr, UdpSocket},
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -14,34 +15,32 @@ use std::{
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bytes::Bytes;
-use http::{Request, Response, StatusCode, header::CONTENT_TYPE, uri::Authority};
-use http_body_util::{BodyExt as _, Full, Limited};
+use http::{Request, Response, StatusCode, header::CONTENT_TYPE};
+use http_body_util::Full;
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto,
 };
 use kperf_cluster::access::grant::{self, Verb};
-use kperf_load::plan::Target;
 use kperf_runtime::{Failure, benchmark::WebhookHandle, failure};
 use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
 use serde_json::{Value, json};
 use tokio::{
     net::{TcpListener, TcpStream},
-    sync::OwnedSemaphorePermit,
+    sync::{OwnedSemaphorePermit, Semaphore},
 };
 use tokio_rustls::TlsAcceptor;
 
+use self::body::{BodyBudget, MAX_BODY_BYTES};
 use crate::benchmark::{
     host::{Host, of_api},
     servers::room,
 };
 
 /// Each open webhook has a port of this machine.
-pub(in crate::benchmark) const MAX_WEBHOOKS: usize = 16;
-/// A list is converted in one call.
-const MAX_BODY: usize = 64 << 20;
+const MAX_WEBHOOKS: usize = 16;
 /// An API server sends all calls to a webhook on its own machine through one connection.
 const MAX_CALLS: u32 = 100_000;
 /// Pause if no connection can be accepted, usually because too many files are open.
@@ -57,10 +56,26 @@ const REGISTER: grant::Request<'static> = grant::Request {
     name: None,
 };
 
+/// The limits that all webhooks of a run share.
+pub(in crate::benchmark) struct Webhooks {
+    permits: Arc<Semaphore>,
+    bodies: BodyBudget,
+}
+
+impl Default for Webhooks {
+    fn default() -> Self {
+        Self {
+            permits: Arc::new(Semaphore::new(MAX_WEBHOOKS)),
+            bodies: BodyBudget::default(),
+        }
+    }
+}
+
 struct Webhook {
     client_config: String,
     delay_ms: AtomicU64,
     calls: AtomicU64,
+    bodies: BodyBudget,
     _room: OwnedSemaphorePermit,
 }
 
@@ -70,22 +85,9 @@ struct Handle(Arc<Webhook>);
 pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookHandle>, Failure> {
     host.may_change()?;
     host.session.decide(&REGISTER).map_err(of_api)?;
-    let room = room(&host.webhooks, MAX_WEBHOOKS, "webhooks")?;
-    let (name, listener) = if address.is_empty() {
-        let server = &host.target;
-        beside(server).await.map_err(|error| {
-            let message = format!(
-                "it is not known from which address this machine reaches {}: {error}; say by which address API servers reach this machine",
-                server.host
-            );
-            failure("invalid", message)
-        })?
-    } else {
-        listen(address).await.map_err(|error| {
-            let message = format!("`{address}` cannot be the address of a webhook: {error}");
-            failure("invalid", message)
-        })?
-    };
+    let room = room(&host.webhooks.permits, MAX_WEBHOOKS, "webhooks")?;
+    let bind = listener::bind(address, &host.target, host.targets_simulator);
+    let (name, listener) = host.unless_stopped(bind).await?;
     let failed = |error: Box<dyn Error + Send + Sync>| {
         failure("failed", format!("a webhook cannot be served: {error}"))
     };
@@ -102,46 +104,11 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
         client_config: client_config.to_string(),
         delay_ms: AtomicU64::new(0),
         calls: AtomicU64::new(0),
+        bodies: host.webhooks.bodies.clone(),
         _room: room,
     });
     tokio::spawn(accept(listener, tls, Arc::clone(&webhook)));
     Ok(Box::new(Handle(webhook)))
-}
-
-/// Listens on the address from which this machine reaches the server. The name in URLs comes first.
-async fn beside(server: &Target) -> io::Result<(String, TcpListener)> {
-    let server = match server.addresses.first() {
-        Some(address) => *address,
-        None => tokio::net::lookup_host((&*server.host, server.port))
-            .await?
-            .next()
-            .ok_or(io::ErrorKind::NotFound)?,
-    };
-    // Connecting a datagram socket only looks up the route: nothing is sent.
-    let route = UdpSocket::bind((any(server.is_ipv6()), 0))?;
-    route.connect(server)?;
-    let own = route.local_addr()?.ip();
-    let name = match own {
-        IpAddr::V4(own) => own.to_string(),
-        IpAddr::V6(own) => format!("[{own}]"),
-    };
-    Ok((name, TcpListener::bind((own, 0)).await?))
-}
-
-/// Listens on all addresses of this machine, as the user's may be that of a router before it.
-async fn listen(address: &str) -> Result<(String, TcpListener), Box<dyn Error + Send + Sync>> {
-    let address: Authority = address.parse()?;
-    let name = address.host();
-    let any = any(name.starts_with('['));
-    let listener = TcpListener::bind((any, address.port_u16().unwrap_or(0))).await?;
-    Ok((name.to_owned(), listener))
-}
-
-fn any(is_ipv6: bool) -> IpAddr {
-    match is_ipv6 {
-        true => Ipv6Addr::UNSPECIFIED.into(),
-        false => Ipv4Addr::UNSPECIFIED.into(),
-    }
 }
 
 /// Makes a certificate for a host name or an address, which is its own authority.
@@ -184,7 +151,14 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, webhook: Arc<Webhook>) {
     server.http2().max_concurrent_streams(MAX_CALLS);
     let service = service_fn(move |request| {
         let webhook = Arc::clone(&webhook);
-        async move { Ok::<_, Infallible>(webhook.answer(request).await) }
+        async move {
+            let response = webhook.respond(request).await.unwrap_or_else(|status| {
+                let mut rejection = Response::default();
+                *rejection.status_mut() = status;
+                rejection
+            });
+            Ok::<_, Infallible>(response)
+        }
     });
     let served = server.serve_connection(TokioIo::new(stream), service);
     if let Err(error) = served.await {
@@ -193,21 +167,20 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, webhook: Arc<Webhook>) {
 }
 
 impl Webhook {
-    async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
-        let body = Limited::new(request.into_body(), MAX_BODY).collect().await;
-        let review = body.ok().map(|body| body.to_bytes());
-        let answer = review.and_then(|review| reviewed(serde_json::from_slice(&review).ok()?));
-        let Some(answer) = answer else {
-            let mut refused = Response::default();
-            *refused.status_mut() = StatusCode::BAD_REQUEST;
-            return refused;
-        };
+    async fn respond(
+        &self,
+        request: Request<Incoming>,
+    ) -> Result<Response<Full<Bytes>>, StatusCode> {
+        let review = serde_json::from_slice(&self.bodies.read(request.into_body()).await?);
+        let review = review.ok().and_then(reviewed);
+        let review = review.ok_or(StatusCode::BAD_REQUEST)?.to_string();
+        let body = self.bodies.hold(review.into_bytes())?;
         self.calls.fetch_add(1, Relaxed);
         tokio::time::sleep(Duration::from_millis(self.delay_ms.load(Relaxed))).await;
-        let mut response = Response::new(Full::from(answer.to_string()));
+        let mut response = Response::new(Full::new(body));
         let json = http::HeaderValue::from_static("application/json");
         response.headers_mut().insert(CONTENT_TYPE, json);
-        response
+        Ok(response)
     }
 }
 
@@ -220,6 +193,11 @@ fn reviewed(mut review: Value) -> Option<Value> {
         "ConversionReview" => {
             let version = request.get("desiredAPIVersion")?.clone();
             let mut objects = request.get_mut("objects")?.take();
+            // The version is copied into every object, so a small request could produce a huge response.
+            let count = objects.as_array()?.len();
+            if count.saturating_mul(version.as_str()?.len()) > MAX_BODY_BYTES {
+                return None;
+            }
             for object in objects.as_array_mut()? {
                 let object = object.as_object_mut()?;
                 object.insert("apiVersion".to_owned(), version.clone());

@@ -18,3 +18,10 @@ fn reviews_are_answered_as_the_api_server_reads_them() {
         assert_eq!(reviewed(strange), None);
     }
 }
+
+#[test]
+fn rejects_a_conversion_that_multiplies_its_size() {
+    let request = json!({"uid": "b", "desiredAPIVersion": "v".repeat(1 << 20), "objects": vec![json!({}); 100]});
+    let review = json!({"kind": "ConversionReview", "request": request});
+    assert_eq!(reviewed(review), None);
+}
