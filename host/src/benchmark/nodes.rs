@@ -91,6 +91,10 @@ impl NodesHost for Host {
             ..PoolSpec::new(pool.name)
         };
         spec.validate().map_err(of_pool)?;
+        if !self.targets_simulator {
+            let warning = nodepool::side_effects_warning(spec.nodes.into());
+            tracing::warn!("node pool {}: {warning}", spec.name);
+        }
         let options = PoolOptions {
             timeout: placement.timeout,
             ..PoolOptions::default()

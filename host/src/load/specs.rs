@@ -131,6 +131,8 @@ fn open_once(
 ) -> Result<bool, Failed> {
     let context = OpenContext {
         shards: 1,
+        // Only this call has the label, so that a generator can print its warnings once, before the run.
+        labels: vec![("preflight", "true").into()],
         files: Some(Arc::clone(&checked.files)),
         ..OpenContext::default()
     };

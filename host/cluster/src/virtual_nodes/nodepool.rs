@@ -33,6 +33,14 @@ pub use names::{
 };
 pub use spec::PoolSpec;
 
+/// Describes the effects on a cluster that no field of a virtual node can prevent.
+pub fn side_effects_warning(nodes: u64) -> String {
+    format!(
+        "if the cluster allocates pod CIDRs, each virtual node ({nodes} in total) uses one until it is deleted, and real nodes that \
+         join after the range is exhausted get no pod network; DaemonSets that tolerate every taint create a pod for each virtual node"
+    )
+}
+
 #[derive(Clone, Debug, PartialEq)]
 pub struct PoolOptions {
     /// Nodes created a second; 0 = as fast as the server answers twenty at a time.

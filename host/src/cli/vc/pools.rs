@@ -27,6 +27,11 @@ pub(super) fn add(
     let Connected {
         cluster, waiter, ..
     } = &connected;
+    if !connected.resolved.in_process_server() {
+        let nodes = specs.iter().map(|spec| u64::from(spec.nodes)).sum();
+        let warning = nodepool::side_effects_warning(nodes);
+        live.say(&format!("warning: {warning}"));
+    }
     let options = PoolOptions {
         rate_per_sec: shape.qps,
         timeout: shape.timeout,

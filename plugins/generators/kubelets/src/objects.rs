@@ -111,11 +111,23 @@ fn cut(node: &str) -> Vec<String> {
     node.split(NAME).map(str::to_owned).collect()
 }
 
+/// A node that controllers ignore as far as Kubernetes allows. Some fields are absent on purpose:
+///
+/// - The labels `kubernetes.io/os` and `kubernetes.io/arch`. DaemonSets such as kube-proxy tolerate every taint, but select nodes
+///   by these labels.
+/// - `spec.podCIDR`, although the node IPAM controller then allocates one. A preset range outside the cluster CIDR prevents
+///   kube-controller-manager from starting, and a range shared with a real node is released when this node is deleted
+///   (`pkg/controller/nodeipam/ipam/range_allocator.go`).
+/// - `spec.providerID`, so that no cloud controller acts on a real instance.
 fn node(labels: &Value) -> Value {
     let mut labels = labels.clone();
     labels["kubernetes.io/hostname"] = json!(NAME);
-    labels["kubernetes.io/os"] = json!("linux");
-    labels["kubernetes.io/arch"] = json!("amd64");
+    labels["node.kubernetes.io/exclude-from-external-load-balancers"] = json!("true");
+    // The nodes become NotReady after the load. If they counted as an outage, evictions from failed real nodes would slow or stop.
+    labels["node.kubernetes.io/exclude-disruption"] = json!("true");
+    // Many DaemonSets tolerate all taints of only one effect.
+    let taints = ["NoSchedule", "NoExecute"]
+        .map(|effect| json!({"key": "kperf-host.io/kubelets", "effect": effect}));
     let resources =
         json!({"cpu": "32", "memory": "256Gi", "ephemeral-storage": "100Gi", "pods": "110"});
     let images = (0..IMAGES).map(|number| {
@@ -132,8 +144,7 @@ fn node(labels: &Value) -> Value {
         "apiVersion": "v1",
         "kind": "Node",
         "metadata": {"name": NAME, "labels": labels},
-        // Nothing would run the pods.
-        "spec": {"taints": [{"key": "kperf-host.io/kubelets", "effect": "NoSchedule"}]},
+        "spec": {"taints": taints},
         "status": {
             "allocatable": resources,
             "capacity": resources,

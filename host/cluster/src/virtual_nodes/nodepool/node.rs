@@ -19,6 +19,8 @@ pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
         "kubernetes.io/role": "agent",
         "node-role.kubernetes.io/agent": "",
         "node.kubernetes.io/exclude-from-external-load-balancers": "true",
+        // Otherwise the state of virtual nodes would change the rate of evictions from failed real nodes.
+        "node.kubernetes.io/exclude-disruption": "true",
         "kubernetes.azure.com/managed": "false",
     });
     for (key, value) in &spec.node_labels {

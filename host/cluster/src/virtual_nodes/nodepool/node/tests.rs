@@ -28,6 +28,7 @@ fn a_node_is_kperfs() {
                     "kubernetes.io/role": "agent",
                     "node-role.kubernetes.io/agent": "",
                     "node.kubernetes.io/exclude-from-external-load-balancers": "true",
+                    "node.kubernetes.io/exclude-disruption": "true",
                     "kubernetes.azure.com/managed": "false",
                     "type": "kperf-virtualnodes",
                     "alpha.kperf.io/nodepool": "example",
