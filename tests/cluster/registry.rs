@@ -363,11 +363,9 @@ fn oras_and_kperf_host_share_plugins() {
         manifest["config"]["mediaType"],
         "application/vnd.wasm.config.v0+json"
     );
-    let digest = manifest["layers"][0]["digest"].as_str().unwrap();
-    let blob = format!("{}/ours@{digest}", registry.host());
-    oras(&["blob", "fetch", &blob, "--output", "back.wasm"]);
-    assert_eq!(
-        fs::read(kperf.path("back.wasm")).unwrap(),
-        fs::read(component()).unwrap()
-    );
+    let title = &manifest["layers"][0]["annotations"]["org.opencontainers.image.title"];
+    let file = kperf.path("pulled").join(title.as_str().unwrap());
+    let ours = ours.trim_start_matches("oci://");
+    oras(&["pull", ours, "--output", "pulled"]);
+    assert_eq!(fs::read(file).unwrap(), fs::read(component()).unwrap());
 }

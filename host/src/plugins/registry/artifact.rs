@@ -90,7 +90,13 @@ pub(super) fn describe(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) 
             "digest": digest(&config),
             "size": config.len(),
         },
-        "layers": [{ "mediaType": COMPONENT, "digest": component_digest, "size": component.len() }],
+        "layers": [{
+            "mediaType": COMPONENT,
+            "digest": component_digest,
+            "size": component.len(),
+            // `oras pull` uses the title as the file name, and skips layers without a title.
+            "annotations": { "org.opencontainers.image.title": file_name(&info.name) },
+        }],
         "annotations": {
             "org.opencontainers.image.title": info.name,
             "org.opencontainers.image.version": info.version,
@@ -98,6 +104,12 @@ pub(super) fn describe(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) 
         },
     });
     (config, manifest.to_string().into_bytes())
+}
+
+/// The plugin chooses its own name, so the name must not be able to select a directory or a hidden file.
+fn file_name(plugin_name: &str) -> String {
+    let stem = plugin_name.replace(|c: char| !c.is_ascii_alphanumeric() && c != '-', "_");
+    format!("{stem}.wasm")
 }
 
 #[cfg(test)]

@@ -25,3 +25,21 @@ fn of_several_machines_the_one_for_wasm_counts() {
     let found = content(index.as_bytes()).unwrap();
     assert_eq!(found, Content::Manifest("wasm".to_owned()));
 }
+
+#[test]
+fn layer_title_is_a_plain_file_name() {
+    assert_eq!(file_name("hot-pods_2"), "hot-pods_2.wasm");
+    assert_eq!(file_name("../.ssh/x"), "____ssh_x.wasm");
+}
+
+#[test]
+fn pushed_layer_has_a_title() {
+    let mut plugins = crate::plugins::Plugins::new().unwrap();
+    let plugin = plugins.load("stale_get").unwrap();
+    let (_, manifest) = describe(&plugin, b"component");
+    let expected = Content::Component(digest(b"component"));
+    assert_eq!(content(&manifest).unwrap(), expected);
+    let manifest: Value = serde_json::from_slice(&manifest).unwrap();
+    let title = &manifest["layers"][0]["annotations"]["org.opencontainers.image.title"];
+    assert_eq!(title, "stale_get.wasm");
+}

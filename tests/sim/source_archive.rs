@@ -1,0 +1,26 @@
+//! The source archive, which GitHub's runner unpacks to load the action in `examples/ci`.
+
+use std::process::Command;
+
+use kperf_tests::{Program, kperf, repository};
+
+#[test]
+fn source_archive_has_no_dangling_link() {
+    // A source archive has no history from which to create another archive.
+    if !repository().join(".git").exists() {
+        return;
+    }
+    let kperf = kperf!();
+    let run = |program: &str, arguments: &[&str]| {
+        let mut command = Command::new(program);
+        command.args(arguments).current_dir(repository());
+        Program::start(command).end().expect(0).stdout
+    };
+    let archive = kperf.path("head.tar");
+    let (archive, directory) = (archive.to_str().unwrap(), kperf.dir().to_str().unwrap());
+    run("git", &["archive", "--output", archive, "HEAD"]);
+    run("tar", &["-xf", archive, "-C", directory]);
+    assert!(kperf.path("examples/ci/action.yml").is_file());
+    // With -L, only links that cannot be followed have the type `l`.
+    assert_eq!(run("find", &["-L", directory, "-type", "l"]), "");
+}
