@@ -46,6 +46,7 @@ pub mod shell;
 pub mod sim;
 pub mod table;
 pub mod target;
+pub mod usage;
 pub mod validate;
 pub mod vc;
 pub mod warmup;

@@ -2,9 +2,8 @@
 
 use std::process::ExitCode;
 
-use clap::Parser as _;
 use kperf_host::{
-    cli::{Cli, dispatch, words::as_clap_reads},
+    cli::{dispatch, usage},
     plugins,
     process::open_files,
     terminal,
@@ -19,7 +18,7 @@ fn main() -> ExitCode {
         return exit;
     }
     open_files::allow_most();
-    match dispatch(Cli::parse_from(as_clap_reads(std::env::args_os()))) {
+    match usage::parse(std::env::args_os()).map_or_else(Ok, dispatch) {
         Ok(exit) => exit.into(),
         Err(failed) => {
             terminal::say(format_args!("error: {failed}"));

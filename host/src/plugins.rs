@@ -102,6 +102,17 @@ impl Plugins {
         Ok(plugin)
     }
 
+    /// Loads a plugin that is named on the command line, unless a lock file pins it to other content.
+    pub fn load_argument(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
+        let plugin = self.load(name)?;
+        let place = unpinned(name);
+        // Any other name selects a built-in plugin, whatever files there are.
+        if place.contains('/') || place.ends_with(".wasm") {
+            lock::check_argument(name, plugin.sha256())?;
+        }
+        Ok(plugin)
+    }
+
     /// Plugins that are not bundled need grants for what they ask of a server.
     #[must_use]
     pub fn is_bundled(&self, plugin: &Plugin) -> bool {

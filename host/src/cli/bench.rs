@@ -35,7 +35,7 @@ use crate::{
 pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
     let name = &args.scenario;
     let mut plugins = Plugins::new().or_exit(Exit::Failure)?;
-    let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
+    let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
     if plugin.world() != World::Benchmark {
         bail_usage!(
             "`{name}` is {}, not a benchmark; scenarios are {}",
@@ -48,15 +48,7 @@ pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
     let command = command(name, &info.summary, &info.config_schema);
     let matches = match command.try_get_matches_from(words) {
         Ok(matches) => matches,
-        Err(error) => {
-            // A reader that closed the pipe is no failure.
-            error.print().ok();
-            return Ok(if error.use_stderr() {
-                Exit::Usage
-            } else {
-                Exit::Success
-            });
-        }
+        Err(error) => return Ok(super::usage::print(&error)),
     };
     for flag in flags::without_effect(&matches) {
         live.say(&format!("warning: --{flag} means nothing to {name}"));

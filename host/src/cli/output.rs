@@ -9,6 +9,7 @@ use kperf_text::flag;
 use serde_json::{Map, Value};
 
 use crate::{
+    cli::usage::{is_url, redact_urls},
     output::{export::ExportTarget, sink::Destination},
     plugins::Plugins,
     process::exit::{Exit, Failed, OrExit as _, bail_usage},
@@ -96,12 +97,18 @@ fn exporter(
     plugins: &mut Plugins,
 ) -> Result<ExportTarget, Failed> {
     let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
+    if is_url(name) {
+        bail_usage!(
+            "{}: name an exporter before the URL, as in --output pushgateway=URL",
+            flag("--output", redact_urls(text))
+        );
+    }
     let output = flag("--output", name);
     let destination = Destination::parse(destination)
         .with_context(|| output.clone())
         .or_exit(Exit::Usage)?;
     let plugin = plugins
-        .load(name)
+        .load_argument(name)
         .with_context(|| output.clone())
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Exporter {
@@ -123,12 +130,14 @@ fn exporter(
             _ => Map::new(),
         });
         assign(config, key)
-            .with_context(|| flag("--output-set", setting.text))
+            .map_err(without_urls)
+            .with_context(|| flag("--output-set", redact_urls(setting.text)))
             .or_exit(Exit::Usage)?;
         setting.is_used = true;
     }
     let config = plugin
         .resolve_config(config.map(Value::Object))
+        .map_err(without_urls)
         .with_context(|| format!("{output}: its configuration (--output-set)"))
         .or_exit(Exit::Usage)?;
     Ok(ExportTarget {
@@ -138,6 +147,11 @@ fn exporter(
         config,
         destination,
     })
+}
+
+/// Users who are unsure where the destination belongs pass it to `--output-set`, whose errors quote the value.
+fn without_urls(error: impl std::fmt::Display) -> anyhow::Error {
+    anyhow::Error::msg(redact_urls(&format!("{error:#}")))
 }
 
 fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow::Result<()> {
@@ -151,7 +165,7 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
     }
     bail!(
         "{}: no --output has that name; write NAME.KEY=VALUE, and NAME is {}",
-        flag("--output-set", unused.text),
+        flag("--output-set", redact_urls(unused.text)),
         names.join(" or ")
     )
 }

@@ -48,7 +48,7 @@ pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
         return load::run(args, profile, false, plugins, live);
     };
     let plugin = plugins
-        .load(name)
+        .load_argument(name)
         .with_context(|| kperf_text::flag("--plugin", name))
         .or_exit(Exit::Plugin)?;
     if plugin.world() == World::Benchmark {

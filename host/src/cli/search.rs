@@ -249,7 +249,7 @@ impl SearchArgs {
     fn what(&self, plugins: &mut Plugins, live: &Live) -> Result<(What, Vec<String>), Failed> {
         let mut profile = if let Some(name) = &self.plugin {
             let plugin = plugins
-                .load(name)
+                .load_argument(name)
                 .with_context(|| kperf_text::flag("--plugin", name))
                 .or_exit(Exit::Plugin)?;
             let base = match &self.config {

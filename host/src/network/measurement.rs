@@ -305,7 +305,7 @@ fn merge(base: &mut Map<String, Value>, over: &Map<String, Value>) {
 pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Failed> {
     let flag = flag("--benchmark", name);
     let plugin = plugins
-        .load(name)
+        .load_argument(name)
         .with_context(|| flag.clone())
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {

@@ -108,7 +108,7 @@ impl Destination {
     }
 }
 
-/// Without credentials and query.
+/// Of a URL, only scheme, host and port.
 impl std::fmt::Display for Destination {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {

@@ -1,5 +1,5 @@
 //! `kperf-plugins.lock`, beside a profile: what the plugins are that it names. With it, other bytes under the same name are
-//! refused.
+//! refused. Plugins on the command line are checked too: see [`check_argument`].
 
 use std::{
     collections::BTreeMap,
@@ -7,12 +7,16 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, anyhow, bail};
 use kperf_runtime::Plugin;
 use kperf_text::file::{self, Kind};
 use serde::{Deserialize, Serialize};
 
-use crate::{plugins::Found, process::new_file, terminal};
+use crate::{
+    plugins::{Found, is_reference, registry::Reference, unpinned},
+    process::new_file,
+    terminal,
+};
 
 /// Lies in the folder of the file that names the plugins.
 pub const NAME: &str = "kperf-plugins.lock";
@@ -37,7 +41,62 @@ pub struct Locked {
     pub reference: Option<String>,
 }
 
+/// What a plugin name refers to, however it is spelt.
+#[derive(PartialEq)]
+enum Location {
+    File(PathBuf),
+    Registry(Reference),
+}
+
+impl Location {
+    /// A relative path starts at `directory`. `None` if there is no such file.
+    fn from_name(name: &str, directory: &Path) -> Option<Self> {
+        if is_reference(name) {
+            return name.parse().ok().map(Self::Registry);
+        }
+        let path = directory.join(unpinned(name)).canonicalize();
+        path.ok().map(Self::File)
+    }
+}
+
+/// Checks a third-party plugin that is named on the command line against the lock in the working directory, and against the
+/// lock in the plugin's own directory. A plugin that neither lock mentions passes.
+pub fn check_argument(name: &str, sha256: &str) -> anyhow::Result<()> {
+    let Some(location) = Location::from_name(name, Path::new("")) else {
+        return Ok(());
+    };
+    Lock::in_working_directory()?.check_location(name, &location, sha256)?;
+    if let Location::File(_) = location {
+        Lock::beside(Path::new(unpinned(name)))?.check_location(name, &location, sha256)?;
+    }
+    Ok(())
+}
+
+impl Locked {
+    fn matches(&self, sha256: &str) -> bool {
+        self.component.strip_prefix("sha256:") == Some(sha256)
+    }
+
+    /// `remedy` tells the user how to accept the new content.
+    fn mismatch(&self, name: &str, sha256: &str, lock: &Path, remedy: &str) -> anyhow::Error {
+        let reference = match &self.reference {
+            Some(reference) => format!("; {reference} is the one that was locked"),
+            None => String::new(),
+        };
+        anyhow!(
+            "plugin {name} is not what was locked: it has sha256:{sha256}, and {} has {}; if the change is intended, run \
+             {remedy}{reference}",
+            lock.display(),
+            self.component
+        )
+    }
+}
+
 impl Lock {
+    pub fn in_working_directory() -> anyhow::Result<Self> {
+        Self::beside(Path::new(NAME))
+    }
+
     /// The lock for a file that names plugins. Without one, every plugin fits.
     pub fn beside(file: &Path) -> anyhow::Result<Self> {
         let path = file.with_file_name(NAME);
@@ -61,19 +120,30 @@ impl Lock {
                 "{path} has no plugin {name}; `kperf-host plugin lock FILE` adds what FILE names"
             );
         };
-        let found = format!("sha256:{}", plugin.sha256());
-        if found == locked.component {
+        if locked.matches(plugin.sha256()) {
             return Ok(());
         }
-        let again = match &locked.reference {
-            Some(reference) => format!("; {reference} is the one that was locked"),
-            None => String::new(),
-        };
-        bail!(
-            "plugin {name} is not what was locked: it has {found}, and {path} has {}; if that is right, `kperf-host plugin \
-             lock FILE` takes the new one{again}",
-            locked.component
-        )
+        let remedy = "`kperf-host plugin lock FILE`";
+        Err(locked.mismatch(name, plugin.sha256(), &self.path, remedy))
+    }
+
+    /// Passes if the lock has no entry for the location, or if one of its entries has the digest.
+    fn check_location(&self, name: &str, location: &Location, sha256: &str) -> anyhow::Result<()> {
+        let directory = self.path.parent().unwrap_or(Path::new(""));
+        let entries: Vec<(&String, &Locked)> = self
+            .plugins
+            .iter()
+            .flatten()
+            .filter(|(key, _)| Location::from_name(key, directory).as_ref() == Some(location))
+            .collect();
+        match entries.first() {
+            Some((key, locked)) if !entries.iter().any(|(_, entry)| entry.matches(sha256)) => {
+                let flag = kperf_text::flag("--plugin", unpinned(key));
+                let remedy = format!("`kperf-host plugin lock {flag}` in the lock's directory");
+                Err(locked.mismatch(name, sha256, &self.path, &remedy))
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Locks a plugin as it is now.

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
-use kperf_cluster::access::{
-    gate::Access,
-    grant::{self, Grant, GrantError},
+use kperf_cluster::{
+    access::{
+        gate::Access,
+        grant::{self, Grant, GrantError},
+    },
+    api::parcel::sha256,
 };
 use kperf_runtime::Plugin;
 use serde_json::{Value, json};
@@ -14,7 +17,7 @@ use serde_json::{Value, json};
 use super::{Format, print_json};
 use crate::{
     load::{access, source::Entry},
-    plugins::{self, Found, Plugins, files::Files, interfaces, published::Published},
+    plugins::{self, Found, Plugins, files::Files, interfaces, lock, published::Published},
     process::exit::{Exit, Failed, OrExit as _},
     terminal,
 };
@@ -39,6 +42,12 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, Failed> {
 
 fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
     let found = plugins::find(name).or_exit(Exit::Plugin)?;
+    // Only a warning: inspecting a changed plugin is the step before locking it again.
+    if !found.bundled
+        && let Err(error) = lock::check_argument(name, &sha256(&found.bytes))
+    {
+        terminal::say(format_args!("warning: {error:#}"));
+    }
     // By digest, as a tag may move between two requests.
     let name = found.reference.as_deref().unwrap_or(name);
     let mut loaded = Plugins::new().or_exit(Exit::Failure)?;

@@ -7,6 +7,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow};
 use clap::Args;
+use kperf_cluster::api::parcel::sha256;
 
 use crate::{
     input::{
@@ -44,12 +45,17 @@ pub struct PushArgs {
 #[derive(Debug, Args)]
 pub struct LockArgs {
     /// Load profiles and runner groups; the lock is written beside each.
-    #[arg(required = true, value_name = "FILE")]
+    #[arg(required_unless_present = "plugins", value_name = "FILE")]
     pub files: Vec<PathBuf>,
+    /// Pin a plugin that you name on the command line, such as a benchmark or an exporter, in the lock of the working
+    /// directory. Repeatable.
+    #[arg(long = "plugin", value_name = "PLUGIN")]
+    pub plugins: Vec<String>,
 }
 
 pub(super) fn pull(args: &PullArgs) -> Result<Exit, Failed> {
     let found = plugins::find(&args.reference.to_string()).or_exit(Exit::Plugin)?;
+    lock::check_argument(&found.label, &sha256(&found.bytes)).or_exit(Exit::Plugin)?;
     if let Some(path) = &args.output {
         fs::write(path, &found.bytes)
             .with_context(|| format!("cannot write {}", path.display()))
@@ -73,7 +79,7 @@ pub(super) fn push(args: &PushArgs) -> Result<Exit, Failed> {
     }
     let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
     // Only plugins that can be loaded are pushed.
-    let plugin = loaded.load(&args.plugin).or_exit(Exit::Plugin)?;
+    let plugin = loaded.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
     let found = plugins::find(&args.plugin).or_exit(Exit::Plugin)?;
     let pushed = registry::push(&args.reference, &plugin, found.bytes)
         .with_context(|| format!("cannot push {} to {}", found.label, args.reference))
@@ -103,7 +109,24 @@ pub(super) fn lock(args: &LockArgs) -> Result<Exit, Failed> {
             },
         ));
     }
+    for name in &args.plugins {
+        lock_argument(name, &mut plugins)?;
+    }
     Ok(Exit::Success)
+}
+
+fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), Failed> {
+    let found = plugins::find(name).or_exit(Exit::Plugin)?;
+    if found.bundled {
+        terminal::say(format_args!("plugin {name} is built in and needs no lock"));
+        return Ok(());
+    }
+    let plugin = plugins.load(name).or_exit(Exit::Plugin)?;
+    let mut lock = Lock::in_working_directory().or_exit(Exit::Usage)?;
+    lock.pin(name, &plugin, &found);
+    lock.write().or_exit(Exit::Failure)?;
+    terminal::say(format_args!("{}: pinned {name}", lock::NAME));
+    Ok(())
 }
 
 /// Returns the number of plugins.

@@ -26,7 +26,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
     let mut checks = Checks::default();
     let mut loaded = None;
     checks.add("loads", || {
-        let plugin = plugins.load(&args.plugin);
+        let plugin = plugins.load_argument(&args.plugin);
         let plugin = plugin.map_err(|error| format!("{error:#}"))?;
         let info = plugin.info();
         let words = format!("{} {}, {}", info.name, info.version, plugin.world());

@@ -78,7 +78,7 @@ pub(super) fn check_outputs(
     match shared {
         Some(text) if groups > 1 => Err(anyhow!(
                 "{}: {groups} runner groups would write to the same place; put {{group}} into the destination, as in --output json=result-{{group}}.json",
-                kperf_text::flag("--output", text)
+                kperf_text::flag("--output", crate::cli::usage::redact_urls(text))
             )).or_exit(Exit::Usage),
         _ => Ok(()),
     }

@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 use crate::https::{Https, connect, connections};
 
 mod destination;
+mod redactor;
 
 pub use destination::HttpDestination;
 
@@ -135,6 +136,16 @@ impl Client {
     }
 
     pub(super) async fn send(
+        &self,
+        to: &HttpDestination,
+        delivery: Delivery,
+    ) -> Result<Receipt, SendError> {
+        let mut receipt = self.send_with_retries(to, delivery).await?;
+        to.redact(&mut receipt);
+        Ok(receipt)
+    }
+
+    async fn send_with_retries(
         &self,
         to: &HttpDestination,
         delivery: Delivery,

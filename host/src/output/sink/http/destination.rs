@@ -1,17 +1,18 @@
 //! A URL as a place to send to, and what lies below it.
 //!
 //! Input: the URL the user wrote; then paths that plugins write. Output: addresses that are the declared URL or
-//! below it, and nothing else: a path that climbs, however encoded, is denied. Credentials are taken out of the URL
-//! when it is read and shown nowhere.
+//! below it, and nothing else: a path that climbs, however encoded, is denied. Only scheme, host and port are
+//! ever shown: the path of a webhook such as Slack's is its credential.
 
 use std::fmt;
 
 use ::http::{HeaderValue, Uri};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use kperf_cluster::target::secrets;
+use kperf_runtime::Receipt;
 use percent_encoding::percent_decode_str;
 
-use super::SendError;
+use super::{SendError, redactor::Redactor};
 use crate::{https::Trust, output::sink::DestinationError};
 
 /// An `http://` or `https://` URL as a place to send to.
@@ -28,11 +29,11 @@ pub struct HttpDestination {
     pub(super) authorization: Option<HeaderValue>,
 }
 
-/// Without credentials and query.
+/// Scheme, host and port only.
 impl fmt::Display for HttpDestination {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let scheme = if self.is_https { "https" } else { "http" };
-        write!(f, "{scheme}://{}{}", self.authority, self.path)
+        write!(f, "{scheme}://{}", self.authority)
     }
 }
 
@@ -85,6 +86,12 @@ impl HttpDestination {
         })
     }
 
+    /// Removes the secret parts of this URL from a response, which may echo them.
+    pub(super) fn redact(&self, receipt: &mut Receipt) {
+        let query = self.query.as_deref().unwrap_or_default();
+        Redactor::new(&self.path, query, self.authorization.as_ref()).apply(receipt);
+    }
+
     /// Whose certificate its server has to show.
     pub(super) fn trust(&self) -> Trust {
         if self.is_https {
@@ -115,7 +122,8 @@ impl HttpDestination {
             format!("/{path}")
         };
         if !separated.is_empty() {
-            check_path(&separated).map_err(|why| SendError::Denied(format!("the path {why}")))?;
+            check_path(&separated)
+                .map_err(|why| SendError::Denied(format!("the path {why}: `{path}`")))?;
         }
         if query.is_some_and(|query| !query.bytes().all(is_url_byte)) {
             return Err(SendError::Denied(
@@ -155,30 +163,30 @@ fn basic(user_info: &str) -> Result<HeaderValue, DestinationError> {
 
 /// A path from `/` on that stays where it is: percent-encoded, no empty segment, no `.` or `..`, however encoded, and
 /// nothing that a server could read as a separator after decoding. (A server that decodes twice is on its own.)
-fn check_path(path: &str) -> Result<(), String> {
+///
+/// The error does not quote the path, which may be a secret.
+fn check_path(path: &str) -> Result<(), &'static str> {
     if !path.bytes().all(is_url_byte) {
-        return Err("holds characters that must be percent-encoded".to_owned());
+        return Err("holds characters that must be percent-encoded");
     }
     let segments = path.strip_prefix('/').unwrap_or(path);
     let trimmed = segments.strip_suffix('/').unwrap_or(segments);
     for segment in trimmed.split('/') {
         if segment.is_empty() && !segments.is_empty() {
-            return Err("holds an empty segment (`//`)".to_owned());
+            return Err("holds an empty segment (`//`)");
         }
         if !well_encoded(segment) {
-            return Err(format!(
-                "holds a % that is not followed by two hexadecimal digits: `{segment}`"
-            ));
+            return Err("holds a % that is not followed by two hexadecimal digits");
         }
         let decoded: Vec<u8> = percent_decode_str(segment).collect();
         if decoded
             .split(|byte| matches!(byte, b'/' | b'\\'))
             .any(|part| matches!(part, b"." | b".."))
         {
-            return Err(format!("climbs: `{segment}`"));
+            return Err("climbs with a `.` or `..` segment");
         }
         if decoded.contains(&0) {
-            return Err(format!("holds a zero byte: `{segment}`"));
+            return Err("holds a zero byte");
         }
     }
     Ok(())

@@ -129,8 +129,8 @@ fn urls_that_cannot_be_used_are_refused_without_repeating_them() {
 #[test]
 fn credentials_become_a_header_and_are_never_shown() {
     let to = http("https://us%40er:pa%3Ass@h:1/p?token=query");
-    assert_eq!(to.to_string(), "https://h:1/p");
-    assert_eq!(format!("{to:?}"), "HttpDestination(https://h:1/p)");
+    assert_eq!(to.to_string(), "https://h:1");
+    assert_eq!(format!("{to:?}"), "HttpDestination(https://h:1)");
     let request = prepared(&to, delivery("PUT", "/a")).unwrap();
     let authorization = request.headers().get(AUTHORIZATION).unwrap();
     assert_eq!(
@@ -472,7 +472,7 @@ async fn a_dead_server_is_named_with_the_attempts_and_without_credentials() {
     assert!(
         failure
             .message
-            .contains(&format!("http://127.0.0.1:{port}/push:")),
+            .contains(&format!("http://127.0.0.1:{port}:")),
         "{}",
         failure.message
     );

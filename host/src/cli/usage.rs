@@ -1,0 +1,93 @@
+//! Usage errors quote the command line, on which the URL of an output may contain a secret.
+
+use std::ffi::OsString;
+
+use clap::Parser as _;
+
+use super::{Cli, words::as_clap_reads};
+use crate::{process::exit::Exit, terminal};
+
+/// Parses the command line. Prints the help or the usage error, and returns the exit code, if there is nothing to run.
+pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {
+    let arguments = as_clap_reads(arguments);
+    if let Some(name) = exporter_with_detached_url(&arguments) {
+        // The URL would be taken for an input file, whose name appears in many messages.
+        let flag = kperf_text::flag("--output", format!("{}=URL", redact_urls(name)));
+        terminal::say(format_args!(
+            "error: join the exporter and its URL with `=`: {flag}"
+        ));
+        return Err(Exit::Usage);
+    }
+    Cli::try_parse_from(arguments).map_err(|error| print(&error))
+}
+
+/// Prints clap's help or error.
+pub(super) fn print(error: &clap::Error) -> Exit {
+    let text = error.to_string();
+    let redacted = redact_urls(&text);
+    if error.use_stderr() && redacted != text {
+        terminal::print(&redacted, true).ok();
+    } else {
+        // A reader that closed the pipe is no failure.
+        error.print().ok();
+    }
+    if error.use_stderr() {
+        Exit::Usage
+    } else {
+        Exit::Success
+    }
+}
+
+/// Finds `--output NAME URL` and `--output NAME= URL`, and returns the name.
+fn exporter_with_detached_url(arguments: &[OsString]) -> Option<&str> {
+    let words: Vec<&str> = arguments.iter().filter_map(|word| word.to_str()).collect();
+    words.windows(3).find_map(|words| {
+        let name = match *words {
+            ["--output" | "-o", name, url] if is_url(url) => name,
+            [_, flag, url] if is_url(url) => flag.strip_prefix("--output=")?,
+            _ => return None,
+        };
+        Some(name.split_once('=').map_or(name, |(name, _)| name))
+    })
+}
+
+pub(super) fn is_url(text: &str) -> bool {
+    let scheme = text.split_once("://").unwrap_or_default().0;
+    scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https")
+}
+
+/// Reduces each HTTP URL in a text to its scheme, host and port.
+pub(super) fn redact_urls(text: &str) -> String {
+    let words = text.split_inclusive(char::is_whitespace).map(|word| {
+        let lowercase = word.to_ascii_lowercase();
+        let start = ["http://", "https://"]
+            .iter()
+            .filter_map(|scheme| Some(lowercase.find(scheme)? + scheme.len()))
+            .min();
+        let Some((before, rest)) = start.and_then(|start| word.split_at_checked(start)) else {
+            return word.to_owned();
+        };
+        let url = rest.trim_end_matches(|c: char| c.is_whitespace() || c == '\'');
+        let after = rest.strip_prefix(url).unwrap_or_default();
+        let authority = url.split(['/', '?', '#']).next().unwrap_or_default();
+        let host = authority.rsplit('@').next().unwrap_or_default();
+        format!("{before}{host}{after}")
+    });
+    words.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_are_reduced_to_their_origin() {
+        for (text, expected) in [
+            ("a=HTTPS://me:pw@h:1/secret?x=y", "a=HTTPS://h:1"),
+            ("found 'http://h?secret' here\n", "found 'http://h' here\n"),
+            ("oci://h/plugin:1 out/é.json", "oci://h/plugin:1 out/é.json"),
+        ] {
+            assert_eq!(redact_urls(text), expected);
+        }
+    }
+}
