@@ -141,7 +141,7 @@ impl Wait {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Awaited {
     pub(crate) kind: manifest::Kind,
-    selector: String,
+    pub(crate) selector: String,
     /// Only objects in these namespaces count; `None` = in all.
     pub(crate) namespaces: Option<BTreeSet<String>>,
     /// Namespaces and names of objects that do not count.
