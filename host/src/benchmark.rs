@@ -16,6 +16,7 @@ mod nodes;
 mod preview;
 mod prometheus;
 mod reported;
+mod retries;
 mod run;
 mod server_version;
 mod servers;
@@ -140,6 +141,7 @@ pub fn run(
 
     let ended = end.report(&host);
     let (phases, mut results, told) = host.reported.take(measured, ended);
+    retries::report(&host.session.retries().by_class(), &mut results);
     results.metrics.extend(server.metrics);
     results.findings.extend(server.findings);
     let needed = access::needed_elsewhere(&host.session.gate().noted());

@@ -201,7 +201,7 @@ pub async fn patiently<T, F>(stop: &Stop, call: impl FnMut() -> F) -> Result<T, 
 where
     F: Future<Output = Result<T, ApiFailure>>,
 {
-    retry::with_retries(&RetryLimits::patient(), Repeatable::Yes, stop, call)
+    retry::with_retries(&RetryLimits::patient(), Repeatable::Yes, stop, |_| {}, call)
         .await
         .result
 }

@@ -13,6 +13,7 @@ mod objects;
 pub(crate) mod operation;
 mod pod_security;
 pub(crate) mod raw;
+mod retries;
 
 use std::{collections::BTreeSet, sync::Arc, time::Instant};
 
@@ -35,6 +36,7 @@ use crate::{
 };
 
 use objects::RunObjects;
+pub use retries::Retries;
 
 /// Most memory for the unfinished actions of a run, KiB.
 pub(crate) const ACTION_MEMORY_KIB: u32 = 256 << 10;
@@ -54,6 +56,7 @@ pub struct Session {
     epoch: Instant,
     stop: Stop,
     limits: RetryLimits,
+    retries: Retries,
     /// For the unfinished actions of bulks, KiB.
     action_memory: Arc<Semaphore>,
     /// True for the host's own work, which needs no grants.
@@ -84,6 +87,7 @@ impl Session {
             epoch,
             stop,
             limits: RetryLimits::default(),
+            retries: Retries::default(),
             action_memory: Arc::new(Semaphore::new(ACTION_MEMORY_KIB as usize)),
             is_upkeep: false,
         }
@@ -126,6 +130,10 @@ impl Session {
 
     pub fn stop(&self) -> &Stop {
         &self.stop
+    }
+
+    pub fn retries(&self) -> &Retries {
+        &self.retries
     }
 
     /// When each object was asked for.
@@ -218,14 +226,15 @@ impl Session {
         if self.stop.is_stopped() {
             return Err(ApiFailure::interrupted());
         }
+        let count = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
         tokio::select! {
             biased;
             () = self.stop.stopped() => Err(ApiFailure::interrupted()),
-            tried = with_retries(&self.limits, Repeatable::Yes, &self.stop, call) => tried.result,
+            tried = with_retries(&self.limits, Repeatable::Yes, &self.stop, count, call) => tried.result,
         }
     }
 
-    pub(crate) async fn resource(
+    pub async fn resource(
         &self,
         api_version: &str,
         kind: &str,

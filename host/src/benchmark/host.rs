@@ -13,7 +13,7 @@ use anyhow::{Context as _, anyhow};
 use kperf_cluster::{
     RunId, Session,
     access::gate::Access,
-    api::{ApiFailure, Cluster},
+    api::{ApiFailure, Cluster, RetryLimits},
 };
 use kperf_load::{Stop, plan::Target};
 use kperf_runtime::{Failure, benchmark::Refuse, failure};
@@ -103,7 +103,8 @@ impl Host {
         let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&reported));
         let probes = Probes::new(cluster.client().clone());
         // Without grants, as `guarded_by` sets the gate.
-        let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone());
+        let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
+            .with_limits(RetryLimits::for_benchmarks());
         Ok(Self {
             benchmark,
             session: Arc::new(session.guarded_by(access)),

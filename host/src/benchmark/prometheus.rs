@@ -1,5 +1,7 @@
 //! `kperf:benchmark/prometheus`: the Prometheus that the user named.
 
+use std::time::SystemTime;
+
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{PrometheusHost, Sample},
@@ -7,7 +9,7 @@ use kperf_runtime::{
 };
 
 use super::host::Host;
-use crate::servers::prometheus::ClientError;
+use crate::servers::prometheus::{ClientError, Window};
 
 /// Most samples of one answer.
 const MAX_SAMPLES: usize = 100_000;
@@ -28,7 +30,17 @@ impl PrometheusHost for Host {
             let message = "there is no Prometheus to ask; name it with --prometheus URL";
             return Err(failure("not-found", message));
         };
-        let asked = async { prometheus.now(&expression).await.map_err(of_client) };
+        let asked = async {
+            let samples = prometheus.now(&expression).await.map_err(of_client)?;
+            let now = SystemTime::now();
+            let run = Window::new(now.checked_sub(self.epoch.elapsed()).unwrap_or(now), now);
+            for warning in prometheus.spelling_warnings(&expression, &run).await {
+                let message = format!("query {expression}: {warning}");
+                self.reported
+                    .finding("warning", "prometheus/warning", message);
+            }
+            Ok(samples)
+        };
         let samples = self.unless_stopped(asked).await?;
         if samples.len() > MAX_SAMPLES {
             let message = format!("the answer has more than {MAX_SAMPLES} samples");

@@ -48,6 +48,9 @@ impl TrackingHost for Host {
         let started = Tracker::start(self.target.clone(), &spec, &track_options, self.epoch);
         let started = async { started.await.map_err(to_failure) };
         let tracker = self.unless_stopped(started).await?;
+        self.session
+            .retries()
+            .add("list-watch", tracker.counts().failures);
         let followed = Arc::new(NamedTracker {
             tracker,
             milestones: spec.milestones.into_iter().map(|one| one.name).collect(),
@@ -68,7 +71,7 @@ impl Host {
     /// A tracker lists and watches outside of the session, so its rights are checked here.
     async fn watchable(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
         let (version, kind) = (&options.of.api_version, &options.of.kind);
-        let found = self.session.cluster().kind(version, kind).await;
+        let found = self.session.resource(version, kind).await;
         let resource = found.map_err(of_api)?;
         for verb in [Verb::List, Verb::Watch] {
             let namespace = &options.within.namespace;

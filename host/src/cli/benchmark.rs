@@ -20,6 +20,9 @@ pub struct BenchmarkArgs {
     /// --config, else the working directory; for others none].
     #[arg(long, value_name = "DIR")]
     pub files: Option<PathBuf>,
+    /// A second directory that a built-in plugin may read.
+    #[arg(skip)]
+    pub working_directory: Option<PathBuf>,
     /// A program of this machine that the benchmark may run, as its files name it: hooks of kube-burner. Repeatable.
     #[arg(long, value_name = "PROGRAM")]
     pub allow: Vec<String>,
@@ -54,7 +57,8 @@ impl BenchmarkArgs {
         file: Option<&Path>,
         is_bundled: bool,
     ) -> Benchmark {
-        let files = Files::new(self.files.as_deref(), file, is_bundled);
+        let files = Files::new(self.files.as_deref(), file, is_bundled)
+            .with_working_directory(self.working_directory.clone());
         Benchmark {
             keep: self.keep,
             programs: self.allow.clone(),

@@ -67,6 +67,8 @@ pub struct Workload {
     pub variables: Option<String>,
     /// The key of the configuration for values by their path in the file.
     pub paths: Option<String>,
+    /// The key of the configuration for the working directory, if the file's paths are relative to that directory.
+    pub working_directory: Option<String>,
     /// Which of the environment's variables are for its templates.
     pub environment: Option<Environment>,
     /// How its files with variables are read.
@@ -84,6 +86,7 @@ struct Recognises {
     environment: Option<Environment>,
     variables: Option<String>,
     paths: Option<String>,
+    working_directory: Option<String>,
     /// True if `yes` means true in its files, as in YAML 1.1.
     #[serde(default)]
     yes_is_true: bool,
@@ -196,6 +199,7 @@ fn log(text: &str) -> Option<Workload> {
         key: Some("log".to_owned()),
         variables: None,
         paths: None,
+        working_directory: None,
         environment: None,
         rules: yaml::Rules::Go,
     })
@@ -218,6 +222,7 @@ fn workload(
                     key: known.file,
                     variables: known.variables,
                     paths: known.paths,
+                    working_directory: known.working_directory,
                     environment: known.environment,
                     rules: if known.yes_is_true {
                         yaml::Rules::Kubernetes

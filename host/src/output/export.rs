@@ -87,6 +87,15 @@ impl Exports {
     /// Opens every exporter, so that a wrong configuration, and a place that cannot be written, are known before anything
     /// is measured.
     pub fn begin(outputs: Vec<ExportTarget>, run_id: &str) -> Result<Self, Failed> {
+        Self::begin_with_labels(outputs, run_id, &[])
+    }
+
+    /// Also passes the labels of the run to the exporters, as the facts `label/NAME`.
+    pub fn begin_with_labels(
+        outputs: Vec<ExportTarget>,
+        run_id: &str,
+        labels: &[(String, String)],
+    ) -> Result<Self, Failed> {
         outputs.iter().try_for_each(ExportTarget::check)?;
         let (messages, inbox) = mpsc::unbounded_channel();
         let mut exports = Self {
@@ -99,10 +108,10 @@ impl Exports {
             return Ok(exports);
         }
         let (begun, wait_begun) = std::sync::mpsc::channel();
-        let run_id = run_id.to_owned();
+        let (run_id, labels) = (run_id.to_owned(), labels.to_vec());
         let thread = std::thread::Builder::new()
             .name("exporters".to_owned())
-            .spawn(move || work(outputs, &run_id, &begun, inbox))
+            .spawn(move || work(outputs, &run_id, &labels, &begun, inbox))
             .context("cannot start the thread of the exporters")
             .or_exit(Exit::Failure)?;
         exports.thread = Some(thread);
@@ -160,6 +169,7 @@ impl Exports {
 fn work(
     outputs: Vec<ExportTarget>,
     run_id: &str,
+    labels: &[(String, String)],
     begun: &std::sync::mpsc::Sender<anyhow::Result<()>>,
     inbox: mpsc::UnboundedReceiver<Message>,
 ) -> Delivered {
@@ -169,7 +179,7 @@ fn work(
         let open = waiter.wait(async {
             let mut open = Vec::with_capacity(outputs.len());
             for output in outputs {
-                open.push(Open::begin(output, run_id).await?);
+                open.push(Open::begin(output, run_id, labels).await?);
             }
             anyhow::Ok(open)
         })?;
@@ -232,12 +242,19 @@ struct Open {
 }
 
 impl Open {
-    async fn begin(output: ExportTarget, run_id: &str) -> anyhow::Result<Self> {
+    async fn begin(
+        output: ExportTarget,
+        run_id: &str,
+        labels: &[(String, String)],
+    ) -> anyhow::Result<Self> {
+        let facts = labels
+            .iter()
+            .map(|(name, value)| (format!("label/{name}"), value.clone()).into());
         let context = BeginContext {
             run_id: run_id.to_owned(),
             sink: ExporterSink::NAME.to_owned(),
             sink_kind: output.destination.kind().to_owned(),
-            labels: Vec::new(),
+            labels: facts.collect(),
         };
         let is_remote = matches!(output.destination, Destination::Http(_));
         let mut sinks = ExporterSink::new(output.destination);
@@ -340,7 +357,9 @@ async fn write_checkpoint(outputs: &[ExportTarget], report: report::Report) -> a
     let reports = Arc::new(Reports::new(vec![report])?);
     let mut result = Ok(());
     for output in outputs {
-        let finished = Open::begin(output.clone(), &run_id).await?.finish(&reports);
+        let finished = Open::begin(output.clone(), &run_id, &[])
+            .await?
+            .finish(&reports);
         result = result.and(finished.await.map_err(anyhow::Error::msg));
     }
     result

@@ -32,6 +32,8 @@ pub struct Files {
     chosen: Option<PathBuf>,
     /// Where a bundled plugin reads without one.
     beside: Option<PathBuf>,
+    /// A built-in plugin may also read below this directory, by absolute paths.
+    working_directory: Option<PathBuf>,
     is_bundled: bool,
 }
 
@@ -42,7 +44,16 @@ impl Files {
         Self {
             chosen: folder.map(Path::to_owned),
             beside: Some(folder_of(config.unwrap_or(Path::new("")))),
+            working_directory: None,
             is_bundled,
+        }
+    }
+
+    #[must_use]
+    pub fn with_working_directory(self, working_directory: Option<PathBuf>) -> Self {
+        Self {
+            working_directory,
+            ..self
         }
     }
 
@@ -51,6 +62,7 @@ impl Files {
         Self {
             chosen: None,
             beside: None,
+            working_directory: None,
             is_bundled: true,
         }
     }
@@ -108,8 +120,14 @@ impl Files {
         let plain = |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);
         let full = std::path::absolute(folder).unwrap_or_default();
         // Files of other tools have full paths, too.
-        let below = path.strip_prefix(&full).ok().filter(|_| self.is_bundled);
-        let path = below.unwrap_or(path);
+        let roots = [
+            Some(full.clone()),
+            folder.canonicalize().ok(),
+            self.working_directory.clone(),
+        ];
+        let mut roots = roots.iter().flatten().filter(|_| self.is_bundled);
+        let below = roots.find_map(|root| Some((root.as_path(), path.strip_prefix(root).ok()?)));
+        let (folder, path) = below.unwrap_or((folder, path));
         if path.as_os_str().is_empty() || !path.components().all(plain) {
             let mut failure = outside(folder, shown, "is not a relative path without `..`");
             if self.is_bundled {

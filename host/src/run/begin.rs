@@ -47,7 +47,7 @@ impl Run {
         let outputs = std::mem::take(&mut job.outputs);
         job.summary_on_stderr |= outputs.iter().any(|output| output.destination.is_stdout());
         Ok(Self {
-            exports: Exports::begin(outputs, &id)?,
+            exports: Exports::begin_with_labels(outputs, &id, &job.labels)?,
             id,
             seed,
             start,

@@ -14,6 +14,7 @@ mod evaluate;
 mod kube_burner;
 mod perfscale;
 mod queries;
+mod spelling;
 
 use std::{
     path::PathBuf,

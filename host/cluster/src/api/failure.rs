@@ -10,24 +10,31 @@ const MAX_MESSAGE_BYTES: usize = 1024;
 /// Longest text in an error class, bytes; as in the load engine.
 const MAX_CLASS_BYTES: usize = 256;
 
+/// How admission reports that a controller has not yet created a service account or computed a quota's usage. The `Status`
+/// has no field for these causes. They only extend the retries that every 403 in a new namespace gets.
+const WAITING_FOR_CONTROLLER: [&str; 2] = [
+    "error looking up service account",
+    "status unknown for quota",
+];
+
 /// What kind of failure, as a stable slug.
 ///
 /// | slug | when | retried |
 /// | --- | --- | --- |
 /// | `denied` | the run's grants do not cover the call; nothing was sent | no |
-/// | `forbidden` | 403: the server's authorisation or an admission plugin refused | no |
-/// | `unauthorized` | 401: the credentials are not accepted | no |
+/// | `forbidden` | 403: the server's authorisation or an admission plugin refused | if transient |
+/// | `unauthorized` | 401: the credentials are not accepted | briefly, in benchmarks |
 /// | `not-found` | 404 for an object (or its namespace) | no |
 /// | `already-exists` | 409 with reason `AlreadyExists` | no |
-/// | `conflict` | 409 otherwise: a resource version or a field manager | no |
+/// | `conflict` | 409 otherwise: a resource version or a field manager | if transient |
 /// | `invalid` | 400, 405, 406, 413, 415, 422, or a manifest or name that could not be sent | no |
 /// | `no-such-kind` | discovery knows no such kind: a typo, or a CRD that is not installed | no |
 /// | `throttled` | 429 | yes |
-/// | `timeout` | 408, 504, or no answer within the client's deadline | with `Retry-After`, or if it may be repeated |
+/// | `timeout` | 408, 504, or no answer within the client's deadline | if it may be repeated |
 /// | `too-large` | more objects or bytes than the call allows | no |
 /// | `unreachable` | no connection, or it broke | if nothing was sent, or it may be repeated |
 /// | `interrupted` | the run is being stopped | no |
-/// | `failed` | any other answer | 5xx with `Retry-After` |
+/// | `failed` | any other answer | 5xx, if it may be repeated |
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Code {
     Denied,
@@ -86,6 +93,8 @@ pub struct ApiFailure {
     pub retry_after: Option<Duration>,
     /// True if the server may have acted on the request although there is no answer.
     pub may_have_happened: bool,
+    /// True for a 403 or 409 of admission that ends without the client's help.
+    pub is_transient: bool,
 }
 
 impl ApiFailure {
@@ -98,6 +107,7 @@ impl ApiFailure {
             message: bounded(message.into(), MAX_MESSAGE_BYTES),
             retry_after: None,
             may_have_happened: false,
+            is_transient: false,
         }
     }
 
@@ -150,9 +160,20 @@ impl ApiFailure {
             .and_then(|text| text.trim().parse().ok())
             .or_else(|| value["details"]["retryAfterSeconds"].as_u64())
             .map(Duration::from_secs);
+        let is_transient = match code {
+            Code::Forbidden => WAITING_FOR_CONTROLLER
+                .iter()
+                .any(|cause| said.contains(cause)),
+            // Concurrent creations race to update a quota's usage. A write of the quota itself is a real conflict.
+            Code::Conflict => {
+                value["details"]["kind"] == "resourcequotas" && !what.contains("/resourcequotas/")
+            }
+            _ => false,
+        };
         Self {
             code,
             status,
+            is_transient,
             class: format!("http/{status}"),
             message: bounded(said, MAX_MESSAGE_BYTES),
             retry_after,

@@ -6,6 +6,9 @@ use kperf_load::Stop;
 
 use super::failure::{ApiFailure, Code};
 
+/// 1.5 to 3 s with the default backoff.
+const BRIEF_RETRIES: u32 = 6;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetryLimits {
     /// Tries after the first.
@@ -16,8 +19,12 @@ pub struct RetryLimits {
     pub longest: Duration,
     /// Longest `Retry-After` that is waited for. If the server asks for more, the call is not retried.
     pub longest_asked: Duration,
-    /// Retries after an answer of 5xx even without `Retry-After`: etcd and load balancers give such answers in passing.
-    pub after_server_errors: bool,
+    /// Retries after a 5xx without `Retry-After`, and after a transient rejection by admission.
+    pub transient_retries: u32,
+    /// Retries after a 401, which may be an expired token or an API server that is starting.
+    pub unauthorized_retries: u32,
+    /// Retries after any other 403.
+    pub forbidden_retries: u32,
 }
 
 impl Default for RetryLimits {
@@ -28,7 +35,9 @@ impl Default for RetryLimits {
             first: Duration::from_millis(50),
             longest: Duration::from_secs(5),
             longest_asked: Duration::from_secs(60),
-            after_server_errors: false,
+            transient_retries: 0,
+            unauthorized_retries: 0,
+            forbidden_retries: 0,
         }
     }
 }
@@ -50,9 +59,65 @@ impl Repeatable {
 impl RetryLimits {
     /// For the host's own work, whose result must not be lost.
     pub(crate) fn patient() -> Self {
+        let limits = Self::default();
         Self {
-            after_server_errors: true,
+            transient_retries: limits.retries,
+            ..limits
+        }
+    }
+
+    /// For benchmarks. Transient errors are retried for 15 to 30 s; ClusterLoader2 retries them for 12 s, and kube-burner
+    /// until `maxWaitTimeout`.
+    pub fn for_benchmarks() -> Self {
+        Self {
+            transient_retries: 12,
+            unauthorized_retries: BRIEF_RETRIES,
             ..Self::default()
+        }
+    }
+
+    /// For creating an object in a namespace that the run has just created. Admission may reject the object until
+    /// controllers have set up the namespace.
+    pub(crate) fn in_new_namespace(self) -> Self {
+        Self {
+            forbidden_retries: self.transient_retries.min(BRIEF_RETRIES),
+            ..self
+        }
+    }
+
+    /// For a kind of request that has already used up its retries. The error is probably permanent, and thousands of
+    /// objects must not each wait for it.
+    pub(crate) fn after_exhaustion(self) -> Self {
+        Self {
+            transient_retries: self.transient_retries.min(1),
+            unauthorized_retries: 0,
+            forbidden_retries: 0,
+            ..self
+        }
+    }
+
+    pub(crate) fn is_retryable(&self, failure: &ApiFailure, repeatable: Repeatable) -> bool {
+        self.max_retries(failure, repeatable) > 0
+    }
+
+    fn max_retries(&self, failure: &ApiFailure, repeatable: Repeatable) -> u32 {
+        match failure.code {
+            // The server refused the request before it did anything, whatever the verb.
+            Code::Throttled => self.retries,
+            Code::Forbidden | Code::Conflict if failure.is_transient => self.transient_retries,
+            Code::Forbidden => self.forbidden_retries,
+            Code::Unauthorized => self.unauthorized_retries,
+            Code::Unreachable | Code::Timeout | Code::Failed
+                if failure.code_allows_repeat()
+                    && (repeatable == Repeatable::Yes || !failure.may_have_happened) =>
+            {
+                if failure.status == 0 || failure.retry_after.is_some() {
+                    self.retries
+                } else {
+                    self.transient_retries
+                }
+            }
+            _ => 0,
         }
     }
 
@@ -64,31 +129,17 @@ impl RetryLimits {
         retry: u32,
         draw: f64,
     ) -> Option<Duration> {
-        if retry > self.retries {
-            return None;
-        }
         let asked = failure.retry_after;
-        if asked.is_some_and(|asked| asked > self.longest_asked) {
+        if retry > self.retries.min(self.max_retries(failure, repeatable))
+            || asked.is_some_and(|asked| asked > self.longest_asked)
+        {
             return None;
         }
-        let worth_it = match failure.code {
-            // The server refused the request before it did anything, whatever the verb.
-            Code::Throttled => true,
-            Code::Unreachable | Code::Timeout | Code::Failed => {
-                let is_unanswered = failure.status == 0;
-                (is_unanswered || asked.is_some() || self.after_server_errors)
-                    && failure.code_allows_repeat()
-                    && (repeatable == Repeatable::Yes || !failure.may_have_happened)
-            }
-            _ => false,
-        };
-        worth_it.then(|| {
-            let doubled = self.first.saturating_mul(1 << (retry - 1).min(20));
-            let own = doubled.min(self.longest);
-            // Half fixed, half random, so that calls that failed together do not come back together.
-            let own = own.mul_f64(0.5 + 0.5 * draw.clamp(0.0, 1.0));
-            own.max(asked.unwrap_or_default())
-        })
+        let doubled = self.first.saturating_mul(1 << (retry - 1).min(20));
+        let own = doubled.min(self.longest);
+        // Half fixed, half random, so that calls that failed together do not come back together.
+        let own = own.mul_f64(0.5 + 0.5 * draw.clamp(0.0, 1.0));
+        Some(own.max(asked.unwrap_or_default()))
     }
 }
 
@@ -130,6 +181,7 @@ pub(crate) async fn with_retries<T, F>(
     limits: &RetryLimits,
     repeatable: Repeatable,
     stop: &Stop,
+    on_retry: impl Fn(&ApiFailure),
     mut call: impl FnMut() -> F,
 ) -> Tried<T>
 where
@@ -149,6 +201,7 @@ where
             () = stop.stopped() => break,
             () = tokio::time::sleep(wait) => {}
         }
+        on_retry(failure);
         tried.may_have_happened |= failure.may_have_happened;
         tried.retries += 1;
         tried.result = call().await;

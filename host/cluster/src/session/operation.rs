@@ -196,6 +196,7 @@ impl Session {
                 return Ok(performed);
             }
             overtaken += 1;
+            self.retries.add("http/409", 1);
         }
     }
 
@@ -243,10 +244,25 @@ impl Session {
     }
 
     async fn send(&self, ready: &Ready, stop: &Stop) -> Tried<Bytes> {
-        let mut tried = with_retries(&self.limits, ready.repeatable, stop, || {
+        let series = ready.prepared.series();
+        let limits = if ready.creates && self.owns_namespace(&ready.namespace) {
+            self.limits.in_new_namespace()
+        } else {
+            self.limits
+        };
+        let limits = self.retries.limits_for(series, limits);
+        let count = |failure: &ApiFailure| self.retries.add(&failure.class, 1);
+        let mut tried = with_retries(&limits, ready.repeatable, stop, count, || {
             self.cluster().send(&ready.prepared)
         })
         .await;
+        match &tried.result {
+            Ok(_) => self.retries.on_success(series),
+            Err(failure) if tried.retries > 0 && limits.is_retryable(failure, ready.repeatable) => {
+                self.retries.on_exhaustion(series);
+            }
+            Err(_) => {}
+        }
         tried.result = match tried.result {
             Err(failure) if failure.code == Code::NotFound && ready.change == Change::Delete => {
                 Ok(Bytes::new())

@@ -53,24 +53,37 @@ pub(super) fn run(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer, S
         found.ok_or_else(Status::nothing_there)
     };
     let of = stored(&call.resource.plural)?;
+    let instances = stored("virtualmachineinstances")?;
+    // These VMs keep their strategy, and start only on request.
+    let is_manual = find(call, &of).is_some_and(|machine| strategy(&machine.value) == "Manual");
     match call.subresource {
-        "restart" => restart(call, &stored("virtualmachineinstances")?)?,
+        "restart" => {
+            delete_instance(call, &instances)?;
+            if is_manual {
+                change(call, &of, |machine| {
+                    request_start(machine, false);
+                    Ok(())
+                })?;
+            }
+        }
         "start" => {
-            let instance = find(call, &stored("virtualmachineinstances")?);
+            let instance = find(call, &instances);
             let is_running = instance.is_some_and(|instance| !is_final(&instance.value));
+            let starts_paused = options["paused"] == true;
             change(call, &of, |machine| {
-                if is_running || strategy(machine) != "Halted" {
+                if is_running || !(is_manual || strategy(machine) == "Halted") {
                     return Err("VM is already running".to_owned());
                 }
-                set_running(machine, true);
-                if options["paused"] == true {
-                    let request = json!({"action": "Start", "data": {"paused": "true"}});
-                    object(machine, "status")
-                        .insert("stateChangeRequests".to_owned(), json!([request]));
+                if !is_manual {
+                    set_running(machine, true);
+                }
+                if is_manual || starts_paused {
+                    request_start(machine, starts_paused);
                 }
                 Ok(())
             })?;
         }
+        "stop" if is_manual => delete_instance(call, &instances)?,
         "stop" => change(call, &of, |machine| {
             if strategy(machine) == "Halted" {
                 return Err("VM is not running".to_owned());
@@ -120,8 +133,13 @@ fn change(
     changed.map_or_else(|| Err(Status::not_found(of, call.name)), |_| Ok(()))
 }
 
-/// Deletes the instance; the machine's controller makes a new one.
-fn restart(call: &Call<'_>, instances: &Arc<Resource>) -> Result<(), Status> {
+fn request_start(machine: &mut Value, paused: bool) {
+    let request = json!({"action": "Start", "data": {"paused": paused.to_string()}});
+    object(machine, "status").insert("stateChangeRequests".to_owned(), json!([request]));
+}
+
+/// The VM's controller creates a new instance if the VM should run.
+fn delete_instance(call: &Call<'_>, instances: &Arc<Resource>) -> Result<(), Status> {
     let Some(instance) = find(call, instances) else {
         return Err(Status::conflict(instances, call.name, "VM is not running"));
     };

@@ -57,7 +57,10 @@ fn files(text: &str, folder: &Path) -> impl Iterator<Item = PathBuf> {
         let rooted = format!("/{word}");
         let from_above = rooted.rsplit_once(&own).map_or(word, |(_, rest)| rest);
         let paths = [word, &format!("templates/{word}"), from_above].map(|path| folder.join(path));
-        paths.into_iter().filter(|path| path.is_file())
+        paths
+            .into_iter()
+            .chain([PathBuf::from(word)])
+            .filter(|path| path.is_file())
     })
 }
 

@@ -72,6 +72,16 @@ impl RunArgs {
             };
             sets.extend(of_file(path, into, workload.rules)?);
         }
+        if let (Some(key), Ok(directory)) = (&workload.working_directory, std::env::current_dir()) {
+            sets.push(format!(
+                "{key}={}",
+                Value::from(directory.to_string_lossy())
+            ));
+            // `--files` is the user's own limit, and `/` would expose the whole machine.
+            if self.benchmark.files.is_none() && directory.parent().is_some() {
+                self.benchmark.working_directory = Some(directory);
+            }
+        }
         sets.append(&mut self.sets);
         if let Some(key) = workload.key {
             let path = self.below_files(&file, plugin.world())?;

@@ -233,13 +233,18 @@ async fn send(
     window: &Window,
 ) -> Result<Answer, ClientError> {
     let expression = queries.expression(query, window);
-    if query.aggregate.is_none() {
-        return client.instant(&query.name, &expression, window.end).await;
-    }
-    let step = query.step.unwrap_or(queries.scrape_interval);
-    let step = step.max(window.length() / MAX_POINTS);
-    let window = (window.start, window.end);
-    client.range(&query.name, &expression, window, step).await
+    let mut answer = if query.aggregate.is_none() {
+        client.instant(&query.name, &expression, window.end).await?
+    } else {
+        let step = query.step.unwrap_or(queries.scrape_interval);
+        let step = step.max(window.length() / MAX_POINTS);
+        let range = (window.start, window.end);
+        client.range(&query.name, &expression, range, step).await?
+    };
+    answer
+        .warnings
+        .extend(client.spelling_warnings(&expression, window).await);
+    Ok(answer)
 }
 
 async fn is_reachable(client: &Client) -> bool {

@@ -91,11 +91,14 @@ fn a_server_that_restarts_is_waited_for() {
 async fn a_stop_ends_the_waiting() {
     let stop = Stop::new();
     stop.stop();
-    let tried: Tried<()> =
-        with_retries(&RetryLimits::default(), Repeatable::Yes, &stop, || async {
-            Err(failure(Code::Throttled, 429))
-        })
-        .await;
+    let tried: Tried<()> = with_retries(
+        &RetryLimits::default(),
+        Repeatable::Yes,
+        &stop,
+        |_| {},
+        || async { Err(failure(Code::Throttled, 429)) },
+    )
+    .await;
     assert_eq!(tried.retries, 0);
     assert_eq!(tried.result.unwrap_err().code, Code::Throttled);
 }
@@ -107,18 +110,49 @@ async fn tries_are_counted() {
         first: Duration::from_millis(1),
         ..RetryLimits::default()
     };
-    let tried = with_retries(&limits, Repeatable::Yes, &Stop::new(), || {
-        left -= 1;
-        let failed = left > 0;
-        async move {
-            if failed {
-                Err(failure(Code::Unreachable, 0))
-            } else {
-                Ok(7)
+    let tried = with_retries(
+        &limits,
+        Repeatable::Yes,
+        &Stop::new(),
+        |_| {},
+        || {
+            left -= 1;
+            let failed = left > 0;
+            async move {
+                if failed {
+                    Err(failure(Code::Unreachable, 0))
+                } else {
+                    Ok(7)
+                }
             }
-        }
-    })
+        },
+    )
     .await;
     assert_eq!((tried.result, tried.retries), (Ok(7), 2));
     assert!(tried.may_have_happened);
+}
+
+#[test]
+fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
+    let quota = r#"{"reason": "Conflict", "details": {"kind": "resourcequotas"}}"#;
+    let account = r#"{"message": "pods \"p\" is forbidden: error looking up service account n/default: not found"}"#;
+    let limits = RetryLimits::for_benchmarks();
+    for (limits, request, status, body, expected) in [
+        (limits, "POST /pods", 500, "{}", 12),
+        (limits, "POST /pods", 504, "{}", 12),
+        (limits, "POST /pods", 409, quota, 12),
+        (limits, "POST /pods", 403, account, 12),
+        (limits, "POST /pods", 401, "{}", 6),
+        (limits, "POST /pods", 403, "{}", 0),
+        (limits, "POST /pods", 409, "{}", 0),
+        (limits, "POST /pods", 422, "{}", 0),
+        (limits, "PUT /resourcequotas/team", 409, quota, 0),
+        (limits.in_new_namespace(), "POST /pods", 403, "{}", 6),
+        (limits.after_exhaustion(), "POST /pods", 500, "{}", 1),
+        (limits.after_exhaustion(), "POST /pods", 429, "{}", 16),
+    ] {
+        let failure = ApiFailure::answer(request, status, &http::HeaderMap::new(), body.as_bytes());
+        let waits = (1..100).map_while(|retry| limits.wait(&failure, Repeatable::Yes, retry, 0.5));
+        assert_eq!(waits.count(), expected, "{request}: {status} {body}");
+    }
 }

@@ -57,8 +57,9 @@ impl Session {
         }
         let prepared = Prepared::create(&resource, namespace, manifest.value.to_string())?;
         Ok(Ready {
-            // The server would generate another name each time.
-            repeatable: Repeatable::if_true(!name.is_empty()),
+            // With `generateName`, a retry may create a second object. kube-burner accepts that, and the cleanup finds the
+            // duplicate by the run's label.
+            repeatable: Repeatable::if_true(!name.is_empty() || !self.is_upkeep),
             creates: true,
             ..Ready::new(prepared, resource, namespace, name, Change::Create)
         })

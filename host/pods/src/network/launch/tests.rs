@@ -10,6 +10,7 @@ fn failure(code: Code, status: u16) -> ApiFailure {
         message: code.to_string(),
         retry_after: None,
         may_have_happened: false,
+        is_transient: false,
     }
 }
 

@@ -24,7 +24,7 @@ enum Strategy {
     /// Until it succeeds; it is restarted only if its instance failed.
     RerunOnFailure,
     Once,
-    /// Never started or stopped by the controller.
+    /// Started and stopped only on request.
     Manual,
     Halt,
 }
@@ -137,7 +137,7 @@ impl Worker {
                 let conditions = list(object(value, "status"), "conditions");
                 conditions.retain(|condition| condition["type"] != "Paused");
             }
-            if instance.is_some() {
+            if instance.is_some() && !stopping {
                 object(value, "status").remove("stateChangeRequests");
             }
         });
@@ -150,7 +150,8 @@ fn wants_instance(strategy: Strategy, machine: &Value) -> bool {
     match strategy {
         Strategy::Run | Strategy::RerunOnFailure => true,
         Strategy::Once => first,
-        Strategy::Manual | Strategy::Halt => false,
+        Strategy::Manual => machine["status"]["stateChangeRequests"][0]["action"] == "Start",
+        Strategy::Halt => false,
     }
 }
 

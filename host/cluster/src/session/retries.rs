@@ -1,0 +1,50 @@
+//! The retries of a session: how many there were, and which kinds of requests fail in spite of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use parking_lot::Mutex;
+
+use crate::api::RetryLimits;
+
+/// Further error classes are counted together.
+const MAX_CLASSES: usize = 64;
+
+#[derive(Debug, Default)]
+pub struct Retries {
+    by_class: Mutex<BTreeMap<String, u64>>,
+    /// Series whose most recent request failed after retries.
+    exhausted: Mutex<BTreeSet<String>>,
+}
+
+impl Retries {
+    /// `class` is the error class of the attempts that were retried, such as `http/500`.
+    pub fn add(&self, class: &str, count: u64) {
+        let mut by_class = self.by_class.lock();
+        let fits = by_class.len() < MAX_CLASSES || by_class.contains_key(class);
+        let class = if fits { class } else { "unknown/other" };
+        if count > 0 {
+            *by_class.entry(class.to_owned()).or_default() += count;
+        }
+    }
+
+    pub fn by_class(&self) -> BTreeMap<String, u64> {
+        self.by_class.lock().clone()
+    }
+
+    /// A circuit breaker: reduces `limits` for a series until one of its requests succeeds again.
+    pub(super) fn limits_for(&self, series: &str, limits: RetryLimits) -> RetryLimits {
+        if self.exhausted.lock().contains(series) {
+            limits.after_exhaustion()
+        } else {
+            limits
+        }
+    }
+
+    pub(super) fn on_success(&self, series: &str) {
+        self.exhausted.lock().remove(series);
+    }
+
+    pub(super) fn on_exhaustion(&self, series: &str) {
+        self.exhausted.lock().insert(series.to_owned());
+    }
+}

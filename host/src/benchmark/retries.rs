@@ -1,0 +1,31 @@
+//! Reports the requests of a benchmark that were retried.
+
+use std::collections::BTreeMap;
+
+use kperf_report as report;
+use kperf_results::measured::Results;
+
+/// Adds the metric `api_retries` for each error class, and a warning with the total.
+pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut Results) {
+    if by_class.is_empty() {
+        return;
+    }
+    results
+        .metrics
+        .extend(by_class.iter().map(|(class, count)| report::Metric {
+            name: "api_retries".to_owned(),
+            value: *count as f64,
+            unit: "requests".to_owned(),
+            labels: report::labels([("class", class.as_str())]),
+        }));
+    let total: u64 = by_class.values().sum();
+    let noun = if total == 1 { "retry" } else { "retries" };
+    let classes: Vec<String> = by_class
+        .iter()
+        .map(|(class, count)| format!("{count} x {class}"))
+        .collect();
+    let message = format!("{total} {noun} of API requests: {}", classes.join(", "));
+    results
+        .findings
+        .push(report::Finding::new("warning", "api/retries", message));
+}
