@@ -14,7 +14,7 @@ const MAX_ENTRIES: usize = 20;
 const MAX_REQUEST_KINDS: usize = 12;
 
 /// The lines of all phases. `samples` has one element for each entry of each phase.
-pub fn lines(specs: &[PhaseSpec], samples: &[Vec<Sample>]) -> Vec<String> {
+pub(super) fn lines(specs: &[PhaseSpec], samples: &[Vec<Sample>]) -> Vec<String> {
     let phases = specs.iter().zip(samples).take(MAX_PHASES);
     let mut lines: Vec<String> = phases
         .flat_map(|(spec, samples)| phase(spec, samples))

@@ -41,19 +41,19 @@ pub enum Coverage {
 
 /// The examined requests of one entry of a phase.
 #[derive(Debug, Default)]
-pub struct Sample {
-    pub intents: Intents,
+pub(super) struct Sample {
+    pub(super) intents: Intents,
     /// The number of requests in the first round.
-    pub requests: u64,
+    pub(super) requests: u64,
     /// True if the first round reached the end of the phase or of the generator.
-    pub is_complete: bool,
+    pub(super) is_complete: bool,
     /// When the last of these requests is due, if the generator has its own schedule.
-    pub last_arrival: Option<Duration>,
+    pub(super) last_arrival: Option<Duration>,
     is_reactive: bool,
 }
 
 /// One sample for each entry of each phase.
-pub fn sample_all(specs: &[PhaseSpec], coverage: Coverage) -> Vec<Vec<Sample>> {
+pub(super) fn sample_all(specs: &[PhaseSpec], coverage: Coverage) -> Vec<Vec<Sample>> {
     let entries: usize = specs.iter().map(|spec| spec.entries.len()).sum();
     let mut remaining = u32::try_from(entries).unwrap_or(u32::MAX);
     let end = Instant::now() + TIMEOUT;
@@ -79,7 +79,7 @@ pub fn sample_all(specs: &[PhaseSpec], coverage: Coverage) -> Vec<Vec<Sample>> {
 }
 
 /// The intents of all samples together.
-pub fn merge(samples: &[Vec<Sample>]) -> Intents {
+pub(super) fn merge(samples: &[Vec<Sample>]) -> Intents {
     let mut intents = Intents::default();
     for sample in samples.iter().flatten() {
         intents.merge(&sample.intents);

@@ -20,6 +20,7 @@ use together::{Task, Turns};
 
 pub(crate) use follow::{Followed, Namespaces};
 pub(crate) use kept::Kept;
+pub(crate) use phases::look_up_unknown;
 pub(crate) use wait::Left;
 
 pub(crate) enum Trouble {

@@ -39,6 +39,7 @@ pub mod dry_run;
 mod execute;
 pub mod measurements;
 pub mod plan;
+mod preview;
 pub mod summaries;
 pub mod workload;
 
@@ -94,6 +95,7 @@ impl Benchmark for ClusterLoader2 {
                 run::progress(&line, 0, 0);
                 run::report_finding("info", "dry-run", &line);
             }
+            preview::declare(&context, &test);
             return Ok(Verdict::passed("nothing was created"));
         }
         execute::run_test(&context, &config, &test)

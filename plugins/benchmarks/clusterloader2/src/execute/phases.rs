@@ -7,7 +7,7 @@ use workload::ms;
 
 use super::{Steps, Trouble};
 use crate::cl2::objects::{kind_of, merge_patch_of};
-use crate::cl2::reconcile::{Unit, Verb};
+use crate::cl2::reconcile::{Reconciler, Unit, Verb};
 use crate::cl2::test::TestPhase;
 use crate::measurements::Started;
 use crate::plan::StepPlan;
@@ -52,7 +52,7 @@ impl Steps<'_> {
     /// Creates, patches and deletes the objects of a step. All paced phases form one bulk, because only a common
     /// schedule starts each action in time. Each phase with a fixed number of workers has a bulk of its own.
     pub(super) fn phases(&mut self, name: &str, phases: &[TestPhase]) -> Result<(), Trouble> {
-        self.look_up_unknown(phases)?;
+        look_up_unknown(&mut self.plan.reconciler, phases)?;
         let plan = self
             .plan
             .step(phases, run::now_ns())
@@ -180,29 +180,32 @@ impl Steps<'_> {
             most = CHUNK;
         }
     }
+}
 
-    /// Counts existing objects where a phase asks for it and the test has not handled such objects yet.
-    fn look_up_unknown(&mut self, phases: &[TestPhase]) -> Result<(), Failure> {
-        for phase in phases {
-            let members = phase.bundle.iter().zip(phase.identities());
-            for ((template, selector), identity) in members {
-                let (Some(selector), Some(kind)) = (selector, template.kinds().first()) else {
-                    continue;
-                };
-                for namespace in &phase.namespaces {
-                    if self.plan.reconciler.known(namespace, &identity).is_none() {
-                        let scope = Scope::namespace(namespace).labels(selector);
-                        let there = match cluster::list(kind, &scope) {
-                            Err(failure) if failure.code == "no-such-kind" => 0,
-                            objects => objects?.len(),
-                        };
-                        self.plan.reconciler.set(namespace, &identity, there as u32);
-                    }
+/// Counts existing objects where a phase asks for it and the test has not handled such objects yet.
+pub(crate) fn look_up_unknown(
+    reconciler: &mut Reconciler,
+    phases: &[TestPhase],
+) -> Result<(), Failure> {
+    for phase in phases {
+        let members = phase.bundle.iter().zip(phase.identities());
+        for ((template, selector), identity) in members {
+            let (Some(selector), Some(kind)) = (selector, template.kinds().first()) else {
+                continue;
+            };
+            for namespace in &phase.namespaces {
+                if reconciler.known(namespace, &identity).is_none() {
+                    let scope = Scope::namespace(namespace).labels(selector);
+                    let there = match cluster::list(kind, &scope) {
+                        Err(failure) if failure.code == "no-such-kind" => 0,
+                        objects => objects?.len(),
+                    };
+                    reconciler.set(namespace, &identity, there as u32);
                 }
             }
         }
-        Ok(())
     }
+    Ok(())
 }
 
 /// The requests of one bundle.

@@ -33,6 +33,15 @@ impl Task {
         })
     }
 
+    /// The patch of the node that the task would choose now.
+    pub(crate) fn preview(&self) -> Option<Operation> {
+        let Self::Measure { .. } = self else {
+            return None;
+        };
+        let (kind, node) = (Kind::new("v1", "Node"), candidate().ok()?);
+        Some(Operation::merge_patch(kind, "", node, &json!({})))
+    }
+
     pub(super) async fn run(
         &self,
         identifier: &str,
