@@ -21,7 +21,7 @@ use kperf_load::{
     Engine, Stop,
     histogram::TimeHistogram,
     measure::self_check,
-    plan::{Drain, EngineConfig, Pace, PhasePlan, Protocol, Target},
+    plan::{EngineConfig, Pace, PhasePlan, Protocol, Target},
     request::{Batch, ExchangeKind, Source, SourceError, SourceFactory, Template},
     result::counter,
 };
@@ -114,7 +114,7 @@ fn main() {
         user_agent: HeaderValue::from_static("kperf-bench"),
         max_outage: None,
         deadline: Some(Duration::from_secs(10)),
-        drain: Drain::ToDeadline,
+        drain: None,
         max_backlog: None,
         tick,
         accept: HeaderValue::from_static("application/json"),

@@ -52,6 +52,8 @@ pub struct ConnectReport {
     pub protocol: Protocol,
     /// Time from dial to the end of the last handshake, nanoseconds.
     pub connect_time: TimeHistogram,
+    /// The lowest limit of concurrent streams that the server advertised on a connection; none with HTTP/1.1.
+    pub max_streams: Option<u32>,
 }
 
 /// Time from the moment when all shards are ready to their common start, so that all their clients wait for the first request
@@ -78,6 +80,7 @@ impl Engine {
                 shards,
                 protocol: config.protocol,
                 connect_time: TimeHistogram::default(),
+                max_streams: None,
             },
             config,
         };
@@ -101,11 +104,18 @@ impl Engine {
         }
         drop(reply);
         for _ in 0..shards {
-            let took = replies
+            let connected = replies
                 .recv()
                 .map_err(|_| failed(&"a shard ended while it connected"))??;
-            let took = took.into_iter().map(as_ns);
-            engine.report.connect_time.extend(took);
+            let report = &mut engine.report;
+            report
+                .connect_time
+                .extend(connected.connect_times.into_iter().map(as_ns));
+            report.max_streams = report
+                .max_streams
+                .into_iter()
+                .chain(connected.max_streams)
+                .min();
         }
         Ok(engine)
     }

@@ -5,6 +5,7 @@
 //! README.md follows one request through the files.
 //! Nothing in here knows of plugins, of Kubernetes clients or of command lines.
 
+pub mod content_type;
 mod engine;
 pub mod histogram;
 pub mod measure;

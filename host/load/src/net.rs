@@ -14,7 +14,7 @@ mod cbor;
 pub(crate) mod connection;
 mod dial;
 pub(crate) mod exchange;
-mod gzip;
+pub(crate) mod gzip;
 mod http1_socket;
 pub(crate) mod http2;
 mod http2_socket;

@@ -4,8 +4,6 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use http::{HeaderMap, HeaderValue};
 
-pub use crate::shard::drain::Drain;
-
 #[derive(Clone, Debug)]
 pub struct Target {
     /// Host name or address as written in the URL; also sent as `:authority`.
@@ -123,7 +121,8 @@ pub struct EngineConfig {
     pub connect_timeout: Duration,
     /// Time limit from the actual send of a request to the last byte of its response; none = no limit.
     pub deadline: Option<Duration>,
-    pub drain: Drain,
+    /// Longest wait for requests in flight after the last send; none = each request has until its deadline.
+    pub drain: Option<Duration>,
     /// A phase without a duration ends once there was no connection to the server for this long; none = never.
     pub max_outage: Option<Duration>,
     /// Most arrivals that wait for a free client; further ones are dropped. None = ten seconds of arrivals, at least 10 000.

@@ -92,6 +92,8 @@ pub mod counter {
     pub const DROPPED: &str = "dropped";
     /// Retries after 429 and 5xx.
     pub const RETRIES: &str = "retries";
+    /// Requests that waited because all HTTP/2 streams of their connection were in use.
+    pub const STREAM_WAITS: &str = "stream_waits";
     /// Events received by watches. Only in the counters of a series.
     pub const WATCH_EVENTS: &str = "watch_events";
     /// Held watches that the server ended before their time, without an error. Only in the counters of a series.
@@ -163,6 +165,18 @@ pub struct ShardReport {
     /// The engine's own delay of each request in nanoseconds: from the moment when the request was due and a client free, until
     /// the request was sent. In a closed loop, from the receipt of the client's last answer.
     pub send_lag: TimeHistogram,
+    pub streams: StreamUsage,
+}
+
+/// How the server's limit of concurrent HTTP/2 streams per connection delayed requests.
+#[derive(Clone, Debug, Default)]
+pub struct StreamUsage {
+    /// The total wait of each request that found no free stream, in nanoseconds.
+    pub waits: TimeHistogram,
+    /// The longest service time, including those of failed requests.
+    pub max_service_time: Duration,
+    /// True if held watches alone occupied all streams of a connection at some time.
+    pub is_exhausted_by_watches: bool,
 }
 
 /// Data of single exchanges, stored as columns: all of them with [`crate::plan::EngineConfig::raw`], only the failed ones with
@@ -183,7 +197,7 @@ pub struct Samples {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FailedExchange {
-    /// `http`, `http2-protocol`, `connection` or `unknown`.
+    /// `http`, `http2-protocol`, `connection`, `content-type`, `content-encoding` or `unknown`.
     pub class: &'static str,
     /// HTTP status; 0 if there was no response.
     pub status: u16,
@@ -210,4 +224,18 @@ pub struct PhaseResult {
     /// True if the source provided the arrival times, so that the pace of the plan was not used.
     pub is_replay: bool,
     pub ended: Ended,
+}
+
+impl PhaseResult {
+    /// The stream usage of all shards together.
+    #[must_use]
+    pub fn streams(&self) -> StreamUsage {
+        let mut total = StreamUsage::default();
+        for usage in self.shards.iter().map(|shard| &shard.streams) {
+            total.waits.add(&usage.waits);
+            total.max_service_time = total.max_service_time.max(usage.max_service_time);
+            total.is_exhausted_by_watches |= usage.is_exhausted_by_watches;
+        }
+        total
+    }
 }

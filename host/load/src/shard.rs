@@ -6,7 +6,7 @@
 
 mod alarms;
 mod credentials;
-pub(crate) mod drain;
+mod drain;
 mod feed;
 pub(crate) mod intervals;
 pub(crate) mod outage;

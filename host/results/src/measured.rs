@@ -3,7 +3,8 @@
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_load::{
-    histogram::TimeHistogram,
+    content_type,
+    histogram::{Bucket, TimeHistogram},
     measure::{Level, Severity, Verdict},
     result::{Counters, Ended, Interval, PhaseResult, Samples, Series, counter},
 };
@@ -133,6 +134,7 @@ pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> r
     let overall = SeriesSum::of("overall", &series);
     let mut findings = results.findings;
     findings.extend(all_refused(&overall));
+    findings.extend(foreign_content(&overall));
     findings.extend(many_failed(&overall));
     for phase in phases {
         findings.extend(phase.findings.iter().cloned().map(|mut finding| {
@@ -262,6 +264,26 @@ fn all_refused(overall: &report::Series) -> Option<report::Finding> {
         _ => return None,
     };
     Some(report::Finding::new("warning", code, message))
+}
+
+/// A finding if successful responses were no API responses.
+fn foreign_content(overall: &report::Series) -> Option<report::Finding> {
+    let types = overall.errors.iter().filter_map(|(key, count)| {
+        let (class, media_type) = key.split_once('/')?;
+        (class == content_type::ERROR_CLASS).then_some((*count, media_type))
+    });
+    let count: u64 = types.clone().map(|(count, _)| count).sum();
+    let (_, media_type) = types.max()?;
+    let message = format!(
+        "{count} of {} requests received a 2xx response that is no API response (content type: {media_type}); a gateway or a \
+         sign-in page may have responded instead of the API server: check the server URL, the proxy and the credentials",
+        overall.sent
+    );
+    Some(report::Finding::new(
+        "warning",
+        "target/content-type",
+        message,
+    ))
 }
 
 /// Share of failed requests from which on the percentiles no longer describe the requested load.
@@ -399,7 +421,26 @@ fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
             metrics.push(Metric::new(name, ns as f64 / 1e9, "seconds"));
         }
     }
+    // A benchmark's bulks have no shards, and do not use the connections of loads.
+    if !result.shards.is_empty() {
+        metrics.extend(stream_wait_metrics(result.streams().waits, sent));
+    }
     metrics
+}
+
+/// Percentiles over all requests, as for latencies: a request that found a free stream counts as zero.
+fn stream_wait_metrics(mut waits: TimeHistogram, sent: u64) -> [Metric; 3] {
+    let without_wait = sent.saturating_sub(waits.len());
+    waits.add(&TimeHistogram::from_counts([(Bucket::of(0), without_wait)]));
+    [
+        ("stream_wait_p50", 0.5),
+        ("stream_wait_p99", 0.99),
+        ("stream_wait_max", 1.0),
+    ]
+    .map(|(name, q)| {
+        let ns = waits.quantile(q).unwrap_or_default();
+        Metric::new(name, ns as f64 / 1e9, "seconds")
+    })
 }
 
 fn exchanges(raw: &Samples) -> report::Exchanges {

@@ -37,7 +37,7 @@ mod unit;
 pub use parse::ParseError;
 
 /// Names of all metrics and counters of a load, except for the server's own metrics.
-pub const OF_LOADS: [&str; 26] = [
+pub const OF_LOADS: [&str; 30] = [
     "achieved_rate",
     "received_rate",
     "cpu",
@@ -47,6 +47,9 @@ pub const OF_LOADS: [&str; 26] = [
     "send_lag_p50",
     "send_lag_p99",
     "send_lag_max",
+    "stream_wait_p50",
+    "stream_wait_p99",
+    "stream_wait_max",
     "succeeded",
     "failed",
     counter::INTENDED,
@@ -54,6 +57,7 @@ pub const OF_LOADS: [&str; 26] = [
     counter::LATE,
     counter::DROPPED,
     counter::RETRIES,
+    counter::STREAM_WAITS,
     counter::WATCH_EVENTS,
     counter::WATCHES_ENDED,
     counter::UNCOMPRESSED_BYTES,

@@ -1,4 +1,4 @@
-//! Compresses large responses for clients that accept gzip, as kube-apiserver does.
+//! Compresses large responses and watches for clients that accept gzip, as kube-apiserver does.
 
 use std::{collections::VecDeque, io::Write as _};
 
@@ -71,7 +71,15 @@ async fn packed(plain: &[Bytes]) -> Bytes {
     encoder.finish().unwrap_or_default().into()
 }
 
-fn takes_gzip(headers: &HeaderMap) -> bool {
+/// A complete gzip member. kube-apiserver ends a member whenever it flushes a watch.
+pub(crate) fn member(text: &[u8]) -> Vec<u8> {
+    let mut encoder = GzEncoder::new(Vec::new(), LEVEL);
+    // Writing into memory cannot fail.
+    encoder.write_all(text).ok();
+    encoder.finish().unwrap_or_default()
+}
+
+pub(crate) fn takes_gzip(headers: &HeaderMap) -> bool {
     headers
         .get_all(ACCEPT_ENCODING)
         .iter()

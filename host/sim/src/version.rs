@@ -21,6 +21,11 @@ impl Version {
     pub(crate) fn has_watch_list(self) -> bool {
         self.minor == 32 || self.minor >= 34
     }
+
+    /// The default of the feature gate `WatchListCompression`.
+    pub(crate) fn compresses_watch_lists(self) -> bool {
+        self.minor >= 37
+    }
 }
 
 impl Default for Version {

@@ -75,7 +75,6 @@ fn scenario(
     let runners = common.runners.placement(&common.target)?;
     let engine = engine(common.seed)?;
     let mut load = engine.settings(None)?;
-    load.drain = load.drain.of_kperf();
     // kperf's result lists each error.
     load.failures = true;
     load.raw = common.output.raw_data;

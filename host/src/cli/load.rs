@@ -8,7 +8,7 @@ use http::HeaderValue;
 use jiff::SignedDuration;
 use kperf_load::{
     KERNEL_STAMPS,
-    plan::{Drain, EngineConfig, Protocol},
+    plan::{EngineConfig, Protocol},
 };
 
 use crate::{
@@ -118,8 +118,8 @@ pub struct EngineArgs {
     /// Longest wait for an answer, 0 = forever. Plugins send it as `timeout=` too.
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = seconds_or_duration)]
     pub deadline: Duration,
-    /// Longest wait for answers after the last request; those given up then are failures [default: 10s after a --duration,
-    /// else as long as --deadline; kperf's own commands wait as long as that by default].
+    /// Longest wait for requests in flight after the last send; requests without a response by then fail [default: each
+    /// request has until its --deadline].
     #[arg(long, value_name = "TIME", value_parser = seconds_or_duration)]
     pub drain: Option<Duration>,
     /// End a load that has no duration once no connection to the server could be made for so long, 0 = never. A server that
@@ -186,7 +186,7 @@ impl EngineArgs {
                 .or_exit(Exit::Usage)?,
             shards: self.shards,
             deadline: (!self.deadline.is_zero()).then_some(self.deadline),
-            drain: self.drain.map_or(Drain::ByLoad, Drain::For),
+            drain: self.drain,
             max_outage: (!self.max_outage.is_zero()).then_some(self.max_outage),
             tick: self.tick,
             pile_up: self.pile_up,

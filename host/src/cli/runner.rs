@@ -41,7 +41,6 @@ pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
     )?;
     job.access.policy.grants.extend(args.grants.grants);
     job.load.raw = args.raw_data;
-    job.load.drain = job.load.drain.of_kperf();
     job.server = args.server.when()?;
     args.load.watch(&mut live, &mut job.server);
     job.summary_on_stderr = true;
@@ -60,8 +59,7 @@ pub fn run(command: RunnerCommand, mut live: Live) -> Result<Exit, Failed> {
 }
 
 fn pod(args: RunnerPodArgs, live: Live) -> Result<Exit, Failed> {
-    let mut load = args.engine.settings(None)?;
-    load.drain = load.drain.of_kperf();
+    let load = args.engine.settings(None)?;
     let runner = pod::Runner {
         from: args.from,
         work: args.work,

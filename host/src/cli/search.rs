@@ -40,9 +40,7 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
     let target = runners::target(runners.as_ref(), &args.target, args.dry_run)?;
-    let mut load = args.engine.settings(args.load.user_agent.as_deref())?;
-    // Waits for slow answers, which the limits may allow.
-    load.drain = load.drain.of_kperf();
+    let load = args.engine.settings(args.load.user_agent.as_deref())?;
     let longest_step = if args.grow.is_some() {
         LONGEST_GROWTH
     } else {

@@ -26,6 +26,7 @@ use crate::{
     terminal::say,
 };
 
+mod held_watches;
 mod shards;
 
 pub use shards::{check_instances, shards, shares_times};
@@ -109,6 +110,12 @@ impl PhaseRunner {
         let engine = engine
             .with_context(|| format!("cannot connect to {description}"))
             .or_exit(Exit::Target)?;
+        if let Some(max_streams) = engine.connections().max_streams {
+            let warnings = specs
+                .iter()
+                .filter_map(|spec| held_watches::warning(spec, config.conns, max_streams));
+            warnings.for_each(say);
+        }
         Ok(Self {
             engine,
             config,
@@ -270,7 +277,7 @@ impl PhaseRunner {
         if let Some(duration) = plan.duration {
             settings.push(("duration_ns", duration.as_nanos().to_string()));
         }
-        if let Some(drain) = config.drain.after(plan) {
+        if let Some(drain) = config.drain {
             settings.push(("drain", time(drain)));
         }
         settings

@@ -4,6 +4,7 @@ use std::str::FromStr;
 
 use bytes::Bytes;
 use http::{Method, Request, header};
+use kperf_load::content_type::Expected;
 use kube::client::Body;
 use serde_json::{Value, json};
 
@@ -160,6 +161,16 @@ impl Prepared {
 
     pub(super) fn method_and_path(&self) -> String {
         format!("{} {}", self.method, self.path)
+    }
+
+    pub(super) fn expected_content(&self) -> Expected {
+        match Expected::from_request(&self.method, &self.path) {
+            // Discovery and `/version` name no resource, but their responses are parsed as JSON.
+            Expected::Anything if self.method == Method::GET && !self.accept.ends_with("*/*") => {
+                Expected::Object
+            }
+            expected => expected,
+        }
     }
 
     pub(super) fn to_http(&self) -> Result<Request<Body>, http::Error> {

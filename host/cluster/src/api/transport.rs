@@ -3,9 +3,12 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use http::HeaderMap;
+use http::{HeaderMap, header::CONTENT_TYPE};
 use http_body_util::{BodyExt as _, LengthLimitError, Limited};
-use kperf_load::plan::Target;
+use kperf_load::{
+    content_type::{self, UnexpectedType},
+    plan::Target,
+};
 use serde_json::Value;
 
 use super::{
@@ -38,7 +41,7 @@ impl Transport {
         })
     }
 
-    /// Reads the answer to its end; anything but 2xx is a failure.
+    /// Reads the answer to its end; anything but 2xx is a failure, as is a page in place of an API object.
     pub(crate) async fn send(
         &self,
         prepared: &Prepared,
@@ -77,16 +80,37 @@ impl Transport {
                 Ok(answer) => answer?,
                 Err(_) => return Err(ApiFailure::deadline(&what(), self.deadline)),
             };
-        if (200..300).contains(&status) {
-            Ok((headers, body))
-        } else {
-            Err(ApiFailure::answer(&what(), status, &headers, &body))
+        if !(200..300).contains(&status) {
+            return Err(ApiFailure::answer(&what(), status, &headers, &body));
         }
+        let content_type = headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
+        prepared
+            .expected_content()
+            .check_headers(JSON.as_bytes(), status, content_type)
+            .and_then(|expected| expected.check_body(body.first().copied()))
+            .map_err(|unexpected| foreign_content(&what(), status, &unexpected))?;
+        Ok((headers, body))
     }
 
     pub(crate) async fn json(&self, prepared: &Prepared) -> Result<Value, ApiFailure> {
         let (_, body) = self.send(prepared, MAX_BODY_BYTES).await?;
         parse(prepared.series(), &body)
+    }
+}
+
+/// A 2xx response that did not come from the API server.
+pub(crate) fn foreign_content(
+    request: &str,
+    status: u16,
+    unexpected: &UnexpectedType,
+) -> ApiFailure {
+    let message = format!(
+        "{request}: HTTP {status} is no API response (content type: {unexpected}); a gateway or a sign-in page may have \
+         responded instead of the API server: check the server URL, the proxy and the credentials"
+    );
+    ApiFailure {
+        class: format!("{}/{unexpected}", content_type::ERROR_CLASS),
+        ..ApiFailure::own(Code::Failed, message)
     }
 }
 

@@ -13,8 +13,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{Request, Response, StatusCode, header::RETRY_AFTER};
+use http::{
+    Request, Response, StatusCode,
+    header::{CONTENT_TYPE, RETRY_AFTER},
+};
 use http_body_util::{BodyExt, LengthLimitError, Limited};
+use kperf_load::content_type::Expected;
 use kperf_text::with_causes;
 use kube::client::Body;
 use tokio::time::timeout;
@@ -32,6 +36,7 @@ use super::{
     shared::Shared,
 };
 use crate::api::retry::random_share;
+use crate::api::transport::{JSON, foreign_content};
 
 /// A watch that ends sooner and brought nothing new counts as a failure.
 const SHORT_WATCH: Duration = Duration::from_secs(1);
@@ -398,6 +403,14 @@ impl Follower {
             .map_err(|error| Failure::Connection(with_causes(&error)))?;
         let status = response.status();
         if status == StatusCode::OK {
+            let content_type = response.headers().get(CONTENT_TYPE);
+            let content_type = content_type.map(|value| value.as_bytes());
+            if let Err(unexpected) =
+                Expected::Object.check_headers(JSON.as_bytes(), 200, content_type)
+            {
+                let failure = foreign_content(&self.collection.path, 200, &unexpected);
+                return Err(Failure::Answer(failure.message, None));
+            }
             return Ok(response);
         }
         let wish = response

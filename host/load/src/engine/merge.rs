@@ -305,6 +305,7 @@ fn counters(shards: ShardCounters, series: &[Series]) -> Counters {
         (counter::LATE, sum(counter::LATE)),
         (counter::DROPPED, shards.dropped),
         (counter::RETRIES, sum(counter::RETRIES)),
+        (counter::STREAM_WAITS, sum(counter::STREAM_WAITS)),
         (counter::GOAWAYS, shards.goaways),
         (counter::REDIALS, shards.redials),
         (counter::RESENT, shards.resent),

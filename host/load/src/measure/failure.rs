@@ -4,8 +4,10 @@
 use std::{borrow::Cow, io::ErrorKind};
 
 use crate::{
+    content_type,
     net::{
         exchange::{Completion, End},
+        gzip::GzipError,
         http2,
         lost::{Lost, Stage},
     },
@@ -25,6 +27,9 @@ const HTTP: &str = "http";
 const HTTP2_PROTOCOL: &str = "http2-protocol";
 const CONNECTION: &str = "connection";
 const UNKNOWN: &str = "unknown";
+/// Classes that kperf does not have.
+const CONTENT_TYPE: &str = content_type::ERROR_CLASS;
+const CONTENT_ENCODING: &str = "content-encoding";
 
 /// Longer messages are cut: servers and libraries may send messages of any length.
 const MAX_MESSAGE_BYTES: usize = 256;
@@ -44,6 +49,9 @@ impl Failure {
             End::Complete if is_success => return None,
             // An error status is reported even if the body of the answer was cut off.
             _ if status != 0 && !is_success => Self::http(status),
+            End::ContentType(unexpected) => Self::new(CONTENT_TYPE, unexpected.to_string()),
+            End::Gzip(GzipError::Corrupt) => Self::new(CONTENT_ENCODING, "corrupt gzip data"),
+            End::Gzip(GzipError::Truncated) => Self::new(CONTENT_ENCODING, "truncated gzip data"),
             End::ErrorEvent(0) => Self::unknown("watch ended with an error event"),
             End::ErrorEvent(status) => Self::http(*status),
             End::NoBookmark => Self::unknown("don't receive bookmark"),
@@ -136,8 +144,12 @@ impl Failure {
         Self::new(UNKNOWN, message)
     }
 
-    pub(super) fn class(&self) -> &'static str {
-        self.class
+    /// The class for generators, whose interface has a fixed set of classes.
+    pub(super) fn outcome_class(&self) -> &'static str {
+        match self.class {
+            CONTENT_TYPE | CONTENT_ENCODING => UNKNOWN,
+            class => class,
+        }
     }
 
     /// `class/message`, the key of error counts.

@@ -53,6 +53,7 @@ pub(crate) struct SeriesRecord {
     uncompressed_bytes: u64,
     pub(crate) late: u64,
     pub(crate) retries: u64,
+    pub(crate) stream_waits: u64,
     pub(crate) watch_events: u64,
     pub(crate) watches_ended: u64,
     errors: BTreeMap<String, u64>,
@@ -107,6 +108,7 @@ impl SeriesRecord {
         for (name, count) in [
             (counter::LATE, self.late),
             (counter::RETRIES, self.retries),
+            (counter::STREAM_WAITS, self.stream_waits),
             (counter::WATCH_EVENTS, self.watch_events),
             (counter::WATCHES_ENDED, self.watches_ended),
             (counter::UNCOMPRESSED_BYTES, self.uncompressed_bytes),
@@ -198,7 +200,7 @@ impl Recorder {
             None => "",
             // Timeouts have a class of their own, because the server may have executed the request.
             Some(_) if completion.is_timeout() => "timeout",
-            Some(failure) => failure.class(),
+            Some(failure) => failure.outcome_class(),
         }
     }
 

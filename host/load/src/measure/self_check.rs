@@ -1,5 +1,7 @@
 //! Judges whether a phase's numbers describe the server, or the machine that generated the load.
 
+mod streams;
+
 use std::time::Duration;
 
 use serde::Serialize;
@@ -88,8 +90,8 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Finding {
     pub severity: Severity,
-    /// Identifies the kind of finding: `shard-cpu`, `send-lag`, `clients-busy`, `feed-starved`, `dropped`, `rate-missed`,
-    /// `closed-loop`, `no-success`, `interrupted`, `source-failed`, `given-up`.
+    /// Identifies the kind of finding: `shard-cpu`, `send-lag`, `stream-wait`, `clients-busy`, `feed-starved`, `dropped`,
+    /// `rate-missed`, `closed-loop`, `no-success`, `interrupted`, `source-failed`, `given-up`.
     pub code: &'static str,
     /// A sentence with the number, and what to do next.
     pub message: String,
@@ -110,9 +112,17 @@ pub fn self_check(result: &PhaseResult, plan: &PhasePlan, tick: Duration) -> Ver
     let lateness = Lateness::new(result, tick);
     check_cpu(result, plan, tick, lateness.as_ref(), &mut findings);
     findings.extend(lateness.and_then(|lateness| lateness.finding()));
-    check_clients(&result.shards, &mut findings);
+    let stream_wait = streams::check(result);
+    // More clients would only wait for the same streams.
+    let lacks_streams = stream_wait
+        .as_ref()
+        .is_some_and(|finding| finding.severity > Severity::Note);
+    findings.extend(stream_wait);
+    if !lacks_streams {
+        check_clients(&result.shards, &mut findings);
+    }
     check_feed(result, &mut findings);
-    check_dropped(result, plan, &mut findings);
+    check_dropped(result, plan, lacks_streams, &mut findings);
     check_rate(result, plan, &mut findings);
     check_end(result, &mut findings);
     check_answers(result, &mut findings);
@@ -300,7 +310,12 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
     }
 }
 
-fn check_dropped(result: &PhaseResult, plan: &PhasePlan, findings: &mut Vec<Finding>) {
+fn check_dropped(
+    result: &PhaseResult,
+    plan: &PhasePlan,
+    lacks_streams: bool,
+    findings: &mut Vec<Finding>,
+) {
     if plan.pace == Pace::Closed && !result.is_replay {
         findings.push(Finding {
             severity: Severity::Note,
@@ -319,6 +334,8 @@ fn check_dropped(result: &PhaseResult, plan: &PhasePlan, findings: &mut Vec<Find
     if let Some(severity) = severity {
         let why = if has_failed_dials(result) {
             "the server could not be reached for a time, as the errors say, or all clients were busy"
+        } else if lacks_streams {
+            "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
             "all clients were busy; add clients, or lower the rate to what the server takes"
         };

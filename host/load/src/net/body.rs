@@ -5,13 +5,17 @@ use std::{cell::Cell, rc::Rc};
 
 use super::{
     capture::Capture,
-    gzip::Gzip,
+    gzip::{Gzip, GzipError},
     http2::Step,
     metadata::{Field, Metadata},
     prepared::Prepared,
     watch::WatchScanner,
 };
 use crate::request::ExchangeKind;
+
+/// Until a template has had a valid gzip response, so much of each body is decoded even if no text is needed. This detects a
+/// proxy that damages every response, at a cost that does not grow with the number of requests.
+const VERIFIED_GZIP_BYTES: u64 = 16 << 10;
 
 #[derive(Debug)]
 pub(crate) struct Body {
@@ -23,6 +27,9 @@ pub(crate) struct Body {
     events: Rc<Cell<u64>>,
     /// The decompressor; none if the body is not compressed.
     gzip: Option<Box<Gzip>>,
+    gzip_error: Option<GzipError>,
+    /// True if this client ends the response before the server does.
+    is_cancelled: bool,
 }
 
 impl Body {
@@ -63,8 +70,15 @@ impl Body {
             metadata,
             events: Rc::clone(&request.watch_events),
             gzip: None,
+            gzip_error: None,
+            is_cancelled: false,
         };
-        body.gzip = is_gzip.then(|| Box::new(Gzip::new(body.is_reading())));
+        let verify_bytes = if is_success && !request.has_valid_gzip.get() {
+            VERIFIED_GZIP_BYTES
+        } else {
+            0
+        };
+        body.gzip = is_gzip.then(|| Box::new(Gzip::new(body.is_reading(), verify_bytes)));
         Some(Box::new(body))
     }
 
@@ -77,17 +91,38 @@ impl Body {
 
     /// Reads the next piece of the body. Returns `Done` if the rest is not needed.
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Step {
-        let Some(mut gzip) = self.gzip.take() else {
-            return self.read(bytes);
-        };
-        gzip.note(bytes);
-        let mut step = Step::More;
-        gzip.unpack(bytes, |text| {
-            step = self.read(text);
-            step == Step::More && self.is_reading()
-        });
-        self.gzip = Some(gzip);
-        step
+        if let Some(mut gzip) = self.gzip.take() {
+            let result = gzip.decode(bytes, |text| {
+                self.read(text);
+                !self.is_cancelled && self.is_reading()
+            });
+            self.gzip = Some(gzip);
+            if let Err(error) = result {
+                self.gzip_error = Some(error);
+                self.cancel();
+            }
+        } else {
+            self.read(bytes);
+        }
+        if self.is_cancelled {
+            Step::Done
+        } else {
+            Step::More
+        }
+    }
+
+    /// Notes that this client ends the response, possibly within a gzip member.
+    pub(crate) fn cancel(&mut self) {
+        self.is_cancelled = true;
+    }
+
+    /// Verifies the encoding after the last byte. None if the body is not compressed.
+    pub(crate) fn finish_gzip(&mut self) -> Option<Result<(), GzipError>> {
+        let gzip = self.gzip.as_mut()?;
+        Some(match self.gzip_error.map_or_else(|| gzip.finish(), Err) {
+            Err(GzipError::Truncated) if self.is_cancelled => Ok(()),
+            result => result,
+        })
     }
 
     /// True if the text of the body is still needed, so that it must be decompressed.
@@ -98,7 +133,7 @@ impl Body {
     }
 
     /// Reads the next piece of the decompressed text.
-    fn read(&mut self, text: &[u8]) -> Step {
+    fn read(&mut self, text: &[u8]) {
         if let Some(capture) = &mut self.capture {
             capture.take(text);
         }
@@ -106,14 +141,12 @@ impl Body {
             metadata.take(text);
         }
         let Some(watch) = &mut self.watch else {
-            return Step::More;
+            return;
         };
         watch.take(text);
         self.events.set(self.events.get() + watch.take_events());
         if watch.error_status().is_some() || (self.is_watch_list && watch.is_initial_end()) {
-            Step::Done
-        } else {
-            Step::More
+            self.cancel();
         }
     }
 

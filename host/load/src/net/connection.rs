@@ -143,6 +143,19 @@ impl Connection {
         self.socket.borrow().as_ref().map_or(0, HttpSocket::room)
     }
 
+    /// The server's limit of concurrent streams. None with HTTP/1.1, and while there is no socket.
+    pub(crate) fn max_streams(&self) -> Option<u32> {
+        match &*self.socket.borrow() {
+            Some(HttpSocket::Http2(socket)) => Some(socket.max_streams()),
+            Some(HttpSocket::Http1(_)) | None => None,
+        }
+    }
+
+    /// True if all HTTP/2 streams are in use.
+    pub(crate) fn is_at_stream_limit(&self) -> bool {
+        self.max_streams().is_some() && self.room() == 0
+    }
+
     /// False after the socket was lost, until a dial succeeds.
     pub(crate) fn has_socket(&self) -> bool {
         self.socket.borrow().is_some()

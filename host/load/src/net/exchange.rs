@@ -2,14 +2,20 @@
 
 use std::{rc::Rc, time::Instant};
 
+use http::{header::ACCEPT, uri::PathAndQuery};
+
 use super::{
     body::Body,
+    gzip::GzipError,
     http2::{self, ErrorCode, Step},
     lost::Lost,
     prepared::Prepared,
     socket::Stamp,
 };
-use crate::request::ExchangeKind;
+use crate::{
+    content_type::{Expected, UnexpectedType, is_api_type},
+    request::ExchangeKind,
+};
 
 /// Clients that send requests on connections.
 pub(crate) trait Clients {
@@ -53,6 +59,10 @@ pub(crate) enum End {
     NoBookmark,
     /// A page of a list was too long to find out whether there is another one.
     LongPage,
+    /// A 2xx response to a request for API objects has another content type.
+    ContentType(UnexpectedType),
+    /// The compressed body could not be decoded.
+    Gzip(GzipError),
     /// The HTTP/2 stream ended without a complete answer.
     Stream(http2::StreamEnd),
     /// The connection was lost, or could not be opened.
@@ -116,8 +126,12 @@ impl Completion {
 pub(crate) struct Exchange {
     pub(crate) client: u32,
     pub(crate) request: Rc<Prepared>,
+    /// The request's own path, if it does not use that of its template.
+    path: Option<PathAndQuery>,
     pub(crate) sent: Instant,
     status: u16,
+    /// The expectation that the body has yet to meet, or the reason why the response is no API response.
+    content: Result<Expected, UnexpectedType>,
     /// When the response headers arrived.
     began: Instant,
     retry_after: Option<u64>,
@@ -126,12 +140,19 @@ pub(crate) struct Exchange {
 }
 
 impl Exchange {
-    pub(crate) fn new(client: u32, request: &Rc<Prepared>, now: Instant) -> Self {
+    pub(crate) fn new(
+        client: u32,
+        request: &Rc<Prepared>,
+        path: Option<PathAndQuery>,
+        now: Instant,
+    ) -> Self {
         Self {
             client,
             request: Rc::clone(request),
+            path,
             sent: now,
             status: 0,
+            content: Ok(Expected::Anything),
             began: now,
             retry_after: None,
             bytes: 0,
@@ -145,9 +166,13 @@ impl Exchange {
         status: u16,
         at: Instant,
         is_gzip: bool,
+        content_type: Option<&[u8]>,
         header: impl Fn(&str) -> Option<Vec<u8>>,
     ) -> bool {
         (self.status, self.began) = (status, at);
+        if self.is_success() && !content_type.is_some_and(is_api_type) {
+            self.content = self.check_headers(content_type);
+        }
         let is_success = self.is_success();
         if !is_success {
             let value = header("retry-after");
@@ -157,8 +182,27 @@ impl Exchange {
         self.is_held()
     }
 
+    #[cold]
+    fn check_headers(&self, content_type: Option<&[u8]>) -> Result<Expected, UnexpectedType> {
+        let request = &self.request;
+        let path = self.path.as_ref().unwrap_or(&request.path).path();
+        let path = path.get(request.path_prefix_bytes..).unwrap_or_default();
+        let accept = request.headers.get(ACCEPT).map(|value| value.as_bytes());
+        Expected::from_request(&request.method, path).check_headers(
+            accept.unwrap_or_default(),
+            self.status,
+            content_type,
+        )
+    }
+
+    fn check_body(&mut self, first_byte: Option<u8>) {
+        if let Ok(expected @ (Expected::Object | Expected::ObjectOrEmpty)) = self.content {
+            self.content = expected.check_body(first_byte).map(|()| Expected::Anything);
+        }
+    }
+
     fn is_success(&self) -> bool {
-        (200..300).contains(&self.status)
+        (200..300).contains(&self.status) && self.content.is_ok()
     }
 
     fn is_held(&self) -> bool {
@@ -167,6 +211,9 @@ impl Exchange {
 
     /// Takes the next piece of the body. Returns `Done` if the rest is not needed.
     pub(crate) fn take(&mut self, piece: &[u8], stamp: &Stamp) -> Step {
+        if self.bytes == 0 && !piece.is_empty() {
+            self.check_body(piece.first().copied());
+        }
         self.bytes += piece.len() as u64;
         let Some(body) = &mut self.body else {
             return Step::More;
@@ -179,16 +226,44 @@ impl Exchange {
         step
     }
 
+    /// Ends a held watch on the client's side, which may be in the middle of an event.
+    pub(crate) fn close_watch(mut self, at: Instant) -> Completion {
+        if let Some(body) = &mut self.body {
+            body.cancel();
+        }
+        // A watch may have had no event.
+        self.content = self.content.map(|_| Expected::Anything);
+        self.complete(End::Complete, at)
+    }
+
+    /// How a response ended that was received as far as needed.
+    fn check_complete(&mut self) -> End {
+        self.check_body(None);
+        if let Err(unexpected) = &self.content {
+            return End::ContentType(unexpected.clone());
+        }
+        let is_success = self.is_success();
+        let Some(body) = &mut self.body else {
+            return End::Complete;
+        };
+        match body.finish_gzip() {
+            Some(Err(error)) => return End::Gzip(error),
+            Some(Ok(())) if is_success => self.request.has_valid_gzip.set(true),
+            _ => {}
+        }
+        match body.error_status() {
+            Some(status) => End::ErrorEvent(status),
+            None if body.lacks_bookmark() => End::NoBookmark,
+            None if body.is_too_long() => End::LongPage,
+            None => End::Complete,
+        }
+    }
+
     /// `at` is when the last bytes were received, or when the exchange was ended.
-    pub(crate) fn complete(self, end: End, at: Instant) -> Completion {
-        let end = match (end, &self.body) {
-            (End::Complete, Some(body)) => match body.error_status() {
-                Some(status) => End::ErrorEvent(status),
-                None if body.lacks_bookmark() => End::NoBookmark,
-                None if body.is_too_long() => End::LongPage,
-                None => End::Complete,
-            },
-            (end, _) => end,
+    pub(crate) fn complete(mut self, end: End, at: Instant) -> Completion {
+        let end = match end {
+            End::Complete => self.check_complete(),
+            end => end,
         };
         if let (End::Complete, Some(versions), Some(body)) =
             (&end, &self.request.versions, &self.body)

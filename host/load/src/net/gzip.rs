@@ -1,62 +1,134 @@
-//! Decompresses gzip bodies, but only as far as their text is needed.
+//! Decodes gzip bodies, which consist of one or more members (RFC 1952, section 2.2). From Kubernetes 1.37 on, a compressed
+//! watch has one member per flush.
+//!
+//! Decoding a large list costs many times more CPU than receiving it, so a body is decoded only as far as its text is needed.
 
 use std::io::Write as _;
 
 use flate2::write::GzDecoder;
 
-/// Compressed bytes that are unpacked at a time. gzip can expand them a thousandfold.
-const PIECE_BYTES: usize = 1024;
+/// Compressed bytes that are decoded at a time. gzip can expand them a thousandfold.
+const CHUNK_BYTES: usize = 1024;
+/// The start of every member: the magic number and the deflate method.
+const MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
+/// Header, empty deflate stream and trailer.
+const MIN_MEMBER_BYTES: u64 = 20;
 
-/// Decompresses one body.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum GzipError {
+    /// An invalid header, invalid deflate data, a wrong checksum, or bytes after the last member.
+    Corrupt,
+    /// The body ended within a member.
+    Truncated,
+}
+
+/// Decodes one body.
 #[derive(Debug)]
 pub(crate) struct Gzip {
-    /// None once the rest of the text is not needed.
-    decoder: Option<GzDecoder<Vec<u8>>>,
-    /// The last four bytes received so far. At the end of the body they hold the length of the text.
-    end: [u8; 4],
+    /// The decoder of the current member. None before the first byte, and once bytes were skipped.
+    member: Option<GzDecoder<Vec<u8>>>,
+    is_text_needed: bool,
+    /// So many bytes are decoded to detect errors, even if their text is not needed.
+    verify_bytes: u64,
+    received_bytes: u64,
+    /// None once bytes were skipped.
+    decoded_bytes: Option<u64>,
+    /// The last four bytes received. At the end of a member they hold the length of its text.
+    tail: [u8; 4],
 }
 
 impl Gzip {
-    pub(crate) fn new(is_read: bool) -> Self {
+    pub(crate) fn new(is_text_needed: bool, verify_bytes: u64) -> Self {
         Self {
-            decoder: is_read.then(|| GzDecoder::new(Vec::new())),
-            end: [0; 4],
+            member: None,
+            is_text_needed,
+            verify_bytes,
+            received_bytes: 0,
+            decoded_bytes: Some(0),
+            tail: [0; 4],
         }
     }
 
-    /// Notes the next piece of the body, so that the uncompressed size is known even if nothing is unpacked.
-    pub(crate) fn note(&mut self, bytes: &[u8]) {
+    /// Decodes the next bytes of the body and passes the text to `read`, until `read` returns false.
+    pub(crate) fn decode(
+        &mut self,
+        bytes: &[u8],
+        mut read: impl FnMut(&[u8]) -> bool,
+    ) -> Result<(), GzipError> {
+        let mut offset = self.received_bytes;
+        let magic = MAGIC.iter().skip(offset.min(MAGIC.len() as u64) as usize);
+        if magic.zip(bytes).any(|(expected, byte)| expected != byte) {
+            return Err(GzipError::Corrupt);
+        }
+        self.received_bytes += bytes.len() as u64;
         for byte in bytes
             .iter()
-            .skip(bytes.len().saturating_sub(self.end.len()))
+            .skip(bytes.len().saturating_sub(self.tail.len()))
         {
-            self.end.rotate_left(1);
-            self.end[3] = *byte;
+            self.tail.rotate_left(1);
+            self.tail[3] = *byte;
         }
-    }
-
-    /// Unpacks the next piece of the body and passes the text to `read`. If `read` returns false, or the data is not gzip, the
-    /// rest of the body is not unpacked.
-    pub(crate) fn unpack(&mut self, bytes: &[u8], mut read: impl FnMut(&[u8]) -> bool) {
-        for piece in bytes.chunks(PIECE_BYTES) {
-            let Some(decoder) = &mut self.decoder else {
-                return;
-            };
-            let is_readable = decoder
-                .write_all(piece)
-                .and_then(|()| decoder.flush())
-                .is_ok();
-            let wants_more = read(decoder.get_ref());
-            decoder.get_mut().clear();
-            if !is_readable || !wants_more {
-                self.decoder = None;
+        for chunk in bytes.chunks(CHUNK_BYTES) {
+            if !self.is_text_needed && offset >= self.verify_bytes {
+                (self.member, self.decoded_bytes) = (None, None);
+                break;
             }
+            self.decode_chunk(chunk, &mut read)?;
+            offset += chunk.len() as u64;
+        }
+        Ok(())
+    }
+
+    fn decode_chunk(
+        &mut self,
+        mut chunk: &[u8],
+        read: &mut impl FnMut(&[u8]) -> bool,
+    ) -> Result<(), GzipError> {
+        let corrupt = |_| GzipError::Corrupt;
+        while !chunk.is_empty() {
+            let member = self
+                .member
+                .get_or_insert_with(|| GzDecoder::new(Vec::new()));
+            let consumed = member.write(chunk).map_err(corrupt)?;
+            if consumed == 0 {
+                // A decoder accepts nothing after its trailer, so the next member starts here.
+                member.try_finish().map_err(corrupt)?;
+                self.member = None;
+                continue;
+            }
+            chunk = chunk.get(consumed..).unwrap_or_default();
+            member.flush().map_err(corrupt)?;
+            let text = member.get_mut();
+            if let Some(decoded_bytes) = &mut self.decoded_bytes {
+                *decoded_bytes += text.len() as u64;
+            }
+            if self.is_text_needed && !text.is_empty() {
+                self.is_text_needed = read(text);
+            }
+            text.clear();
+        }
+        Ok(())
+    }
+
+    /// Verifies the last member. An empty body is valid: a watch may end without an event.
+    pub(crate) fn finish(&mut self) -> Result<(), GzipError> {
+        if (1..MIN_MEMBER_BYTES).contains(&self.received_bytes) {
+            return Err(GzipError::Truncated);
+        }
+        let Some(mut member) = self.member.take() else {
+            return Ok(());
+        };
+        // The decoder has no other way to report that its trailer is complete than to accept no further byte.
+        match member.write(&[0]) {
+            Ok(0) => member.try_finish().map_err(|_| GzipError::Corrupt),
+            _ => Err(GzipError::Truncated),
         }
     }
 
-    /// Length of the uncompressed text modulo 4 GiB. Only valid once the body is complete.
+    /// Length of the text of a complete body. If bytes were skipped, the length of the last member's text modulo 4 GiB.
     pub(crate) fn uncompressed_bytes(&self) -> u64 {
-        u32::from_le_bytes(self.end).into()
+        self.decoded_bytes
+            .unwrap_or(u32::from_le_bytes(self.tail).into())
     }
 }
 

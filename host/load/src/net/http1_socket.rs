@@ -9,7 +9,10 @@ use std::{
 };
 
 use bytes::Bytes;
-use http::{Request, header::CONTENT_ENCODING};
+use http::{
+    Request,
+    header::{CONTENT_ENCODING, CONTENT_TYPE},
+};
 use http_body_util::{BodyExt as _, Full};
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
@@ -35,6 +38,8 @@ pub(crate) struct Http1Socket {
     exchange: RefCell<Option<Exchange>>,
     /// True from the moment when a request is sent until the socket can take the next one.
     is_busy: Cell<bool>,
+    /// True if the rest of a response was skipped, so that the socket is about to close.
+    is_closing: Cell<bool>,
     pub(crate) was_used: Cell<bool>,
     /// The task that waits for the response.
     pub(crate) task: RefCell<Option<AbortHandle>>,
@@ -56,6 +61,7 @@ impl Http1Socket {
             stamp: dialed.stamp,
             exchange: RefCell::default(),
             is_busy: Cell::new(false),
+            is_closing: Cell::new(false),
             was_used: Cell::new(false),
             task: RefCell::default(),
             discarded: Notify::new(),
@@ -64,7 +70,9 @@ impl Http1Socket {
     }
 
     pub(crate) fn room(&self) -> usize {
-        usize::from(!self.is_busy.get() && !self.send.borrow().is_closed())
+        usize::from(
+            !self.is_busy.get() && !self.is_closing.get() && !self.send.borrow().is_closed(),
+        )
     }
 
     /// Sends a request and waits for the response. The future returns true if the socket can be used again.
@@ -128,7 +136,8 @@ impl Http1Socket {
             let encoding = head.headers.get(CONTENT_ENCODING);
             let is_gzip = encoding.is_some_and(|encoding| encoding == "gzip");
             let header = |name: &str| Some(head.headers.get(name)?.as_bytes().to_vec());
-            let is_held = exchange.begin(head.status.as_u16(), at, is_gzip, header);
+            let content_type = head.headers.get(CONTENT_TYPE).map(|value| value.as_bytes());
+            let is_held = exchange.begin(head.status.as_u16(), at, is_gzip, content_type, header);
             is_held.then_some(exchange.client)
         });
         if let Some(client) = held {
@@ -151,6 +160,7 @@ impl Http1Socket {
                 tokio::time::sleep(Duration::from_secs_f64(seconds)).await;
             }
             if step == Step::Done {
+                self.is_closing.set(true);
                 self.discarded.notify_one();
                 break;
             }

@@ -71,10 +71,14 @@ impl Receiver for Incoming {
     fn head(&mut self, response: &Response<'_>) {
         let at = self.heard.stamp.received_after(self.exchange.sent);
         let header = |name: &str| response.header(name);
-        if self
-            .exchange
-            .begin(response.status, at, response.is_gzip, header)
-        {
+        let content_type = response.content_type();
+        if self.exchange.begin(
+            response.status,
+            at,
+            response.is_gzip,
+            content_type.as_deref(),
+            header,
+        ) {
             self.heard.push(Event::WatchBegan(self.exchange.client));
         }
     }
@@ -133,6 +137,10 @@ impl Http2Socket {
         } else {
             self.machine.borrow().room()
         }
+    }
+
+    pub(crate) fn max_streams(&self) -> u32 {
+        self.machine.borrow().max_streams()
     }
 
     pub(crate) fn is_usable(&self) -> bool {

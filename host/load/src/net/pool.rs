@@ -121,6 +121,15 @@ impl Pool {
         connections.values().any(|one| one.has_socket())
     }
 
+    /// The lowest limit of concurrent streams among the connections; none with HTTP/1.1.
+    pub(crate) fn max_streams(&self) -> Option<u32> {
+        let connections = self.connections.borrow();
+        connections
+            .values()
+            .filter_map(|connection| connection.max_streams())
+            .min()
+    }
+
     /// Number of connections that this many clients use.
     pub(crate) fn used_by(&self, clients: usize) -> u32 {
         clients.min(self.connections.borrow().len()) as u32

@@ -14,6 +14,8 @@ pub(crate) struct Prepared {
     pub(crate) method: Method,
     /// Includes the target's path prefix.
     pub(crate) path: PathAndQuery,
+    /// Length of the target's path prefix.
+    pub(crate) path_prefix_bytes: usize,
     /// Headers for HTTP/1.1.
     pub(crate) headers: HeaderMap,
     /// Method, origin and headers, encoded for HTTP/2.
@@ -26,6 +28,8 @@ pub(crate) struct Prepared {
     pub(crate) watch_events: Rc<Cell<u64>>,
     /// Size of the largest successful answer so far.
     pub(crate) largest_answer: Cell<Option<u64>>,
+    /// True once a compressed response was received without a decoding error.
+    pub(crate) has_valid_gzip: Cell<bool>,
     /// Where to note the versions of objects; none unless the phase both writes and watches the resource.
     pub(crate) versions: Option<VersionLog>,
 }

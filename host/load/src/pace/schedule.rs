@@ -2,6 +2,9 @@
 
 use std::collections::VecDeque;
 
+/// A phase has no further arrivals than these, so that sums of its counters cannot overflow at any rate.
+const MAX_ARRIVALS: u64 = 1 << 62;
+
 /// A shard's part of the arrivals of a phase. Arrival i belongs to client i mod clients, so that each client gets the same
 /// number of requests, whatever its shard.
 #[derive(Clone, Debug)]
@@ -55,19 +58,31 @@ impl ConstantRate {
 
     /// The intended time of an arrival; `index` is the shard's own.
     pub(crate) fn intended_ns(&self, index: u64) -> u64 {
+        self.phase_intended_ns(self.share.nth(index))
+    }
+
+    /// The intended time of an arrival, by its index in the phase.
+    fn phase_intended_ns(&self, index: u64) -> u64 {
+        if index >= MAX_ARRIVALS {
+            return u64::MAX;
+        }
         // Exact up to 2^53 arrivals, which is a rate of 10^9 per second for three months. The cast saturates.
-        (self.share.nth(index) as f64 * self.ns_per_arrival) as u64
+        (index as f64 * self.ns_per_arrival) as u64
     }
 
     /// How many of this shard's arrivals are intended at `now_ns` or before.
     pub(crate) fn due(&self, now_ns: u64) -> u64 {
-        let before = (now_ns as f64 / self.ns_per_arrival) as u64;
-        let mut count = self.share.of(before).saturating_sub(1);
-        // The division may be off by one in either direction, so correct it by `intended_ns`.
-        while self.intended_ns(count) <= now_ns {
+        // Intended times are rounded down, so all arrivals before the next nanosecond are due.
+        let estimate = ((now_ns as f64 + 1.0) / self.ns_per_arrival) as u64;
+        let mut count = estimate.min(MAX_ARRIVALS);
+        // These loops correct only rounding errors: one or two steps, and about a thousand near `MAX_ARRIVALS`.
+        while count > 0 && self.phase_intended_ns(count - 1) > now_ns {
+            count -= 1;
+        }
+        while count < MAX_ARRIVALS && self.phase_intended_ns(count) <= now_ns {
             count += 1;
         }
-        count
+        self.share.of(count)
     }
 }
 

@@ -6,40 +6,6 @@ use crate::plan::PhasePlan;
 
 /// Longest wait after the user has stopped the run.
 const AFTER_STOP: Duration = Duration::from_secs(3);
-/// Longest wait after a phase with a duration, because users expect it to end on time.
-const AFTER_DURATION: Duration = Duration::from_secs(10);
-
-/// How long to wait for the last answers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Drain {
-    For(Duration),
-    /// Ten seconds after a phase with a duration. Otherwise until the deadline of each request, because the user asked for a
-    /// number of answers.
-    ByLoad,
-    /// Until the deadline of each request, as kperf does.
-    ToDeadline,
-}
-
-impl Drain {
-    /// Longest wait after a phase; none = wait until the deadline of each request.
-    #[must_use]
-    pub fn after(self, plan: &PhasePlan) -> Option<Duration> {
-        match self {
-            Self::For(longest) => Some(longest),
-            Self::ByLoad if plan.duration.is_some() && plan.total.is_none() => Some(AFTER_DURATION),
-            Self::ByLoad | Self::ToDeadline => None,
-        }
-    }
-
-    /// The setting for commands that exist in kperf. They wait as kperf does, unless the user chose another time.
-    #[must_use]
-    pub fn of_kperf(self) -> Self {
-        match self {
-            Self::ByLoad => Self::ToDeadline,
-            other => other,
-        }
-    }
-}
 
 /// The running wait for the last answers of a phase.
 #[derive(Debug)]
@@ -53,10 +19,10 @@ pub(super) struct Draining {
 }
 
 impl Draining {
-    pub(super) fn new(drain: Drain, plan: &PhasePlan, start: Instant) -> Self {
+    pub(super) fn new(longest: Option<Duration>, plan: &PhasePlan, start: Instant) -> Self {
         let duration = plan.duration.filter(|_| plan.total.is_none());
         Self {
-            longest: drain.after(plan),
+            longest,
             planned_end: duration.and_then(|duration| start.checked_add(duration)),
             end: None,
         }

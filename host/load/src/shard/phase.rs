@@ -6,6 +6,7 @@
 mod arrivals;
 mod doze;
 mod end;
+mod streams;
 mod waits;
 
 use std::{
@@ -21,7 +22,7 @@ use bytes::Bytes;
 use http::uri::PathAndQuery;
 use tokio::sync::Notify;
 
-use self::doze::Patience;
+use self::{doze::Patience, streams::StreamRecorder};
 use super::{
     alarms::Alarms,
     drain::Draining,
@@ -82,8 +83,12 @@ struct Request {
     intended_ns: u64,
     /// When the request was first sent. The service time includes all retries.
     sent: Option<Instant>,
-    /// Total length of the pauses that the server asked for with Retry-After. They are not part of the service time.
+    /// Time since the first send that is not service time: pauses for Retry-After, and waits for a stream.
     paused: Duration,
+    /// Set while the request waits because all streams of its connection are in use.
+    stream_wait_since: Option<Instant>,
+    /// Total length of those waits.
+    stream_wait_ns: u64,
     patience: Patience,
     resends: u32,
     retries: u32,
@@ -202,6 +207,7 @@ pub(super) struct Phase {
     pub(super) last_answer_ns: u64,
     /// Longest time that an arrival waited for a free client.
     pub(super) longest_wait_ns: u64,
+    pub(super) streams: StreamRecorder,
 }
 
 impl Clients for RefCell<Phase> {
@@ -283,6 +289,7 @@ impl Phase {
             answered: 0,
             last_answer_ns: 0,
             longest_wait_ns: 0,
+            streams: StreamRecorder::default(),
         }
     }
 
@@ -317,6 +324,10 @@ impl Phase {
         let Some(request) = &mut client.request else {
             return;
         };
+        if matches!(answer.end, End::Lost(_)) {
+            // A queued request fails like this after an outage, which is no wait for a stream.
+            request.stream_wait_since = None;
+        }
         if answer.status == 401 && !mem::replace(&mut self.is_refused, true) {
             self.signals.runner.notify_one();
         }
@@ -383,9 +394,10 @@ impl Phase {
         let Some(client) = self.clients.get_mut(me as usize) else {
             return;
         };
-        let Some(request) = client.request.take() else {
+        let Some(mut request) = client.request.take() else {
             return;
         };
+        request.end_stream_wait(answer.ended);
         let ended_ns = self.clock.at_ns(answer.ended);
         client.free_since_ns = match request.template.kind {
             // The measured times of a watch end with its headers, but its client has been busy until now.
@@ -449,14 +461,23 @@ impl Phase {
         let mut response_ns = ended_ns.saturating_sub(request.intended_ns);
         if answer.has_reached_deadline() {
             let deadline_ns = request.deadline.map_or(0, as_ns);
-            service_ns = service_ns.map(|ns| ns.max(deadline_ns));
+            if !matches!(answer.end, End::NoStream) {
+                service_ns = service_ns.map(|ns| ns.max(deadline_ns));
+            }
             response_ns = response_ns.max(deadline_ns);
         }
         if let Some(service_ns) = service_ns.filter(|_| answer.status != 0) {
             park::note_answer(service_ns);
         }
         let (series, intended_ns) = (request.series, request.intended_ns);
-        let recorder = &mut self.recorder;
+        let (recorder, streams) = (&mut self.recorder, &mut self.streams);
+        streams.max_service_ns = streams.max_service_ns.max(service_ns.unwrap_or_default());
+        if request.stream_wait_ns > 0
+            && let Some(series) = recorder.series.get_mut(series)
+        {
+            series.stream_waits += 1;
+            streams.waits.record(request.stream_wait_ns);
+        }
         recorder.counters.given_up += u64::from(matches!(answer.end, End::GivenUp));
         let failure = recorder.record(series, intended_ns, response_ns, service_ns, answer);
         if !self.feed.wants_outcomes() {
@@ -531,8 +552,8 @@ impl Phase {
         })
     }
 
-    /// Gives a request to a free client. Delays until now are the engine's own lag; if the client then has to wait for a stream
-    /// or a connection, the server is the cause.
+    /// Gives a request to a free client. Delays until now are the send lag, which excludes any wait for a stream or a
+    /// connection.
     fn start(&mut self, me: u32, claimed: Claimed) {
         let lag_ns = self.clock.at_ns(claimed.at);
         let lag_ns = lag_ns.saturating_sub(claimed.arrival.possible_ns);
@@ -557,6 +578,8 @@ impl Phase {
                 intended_ns: claimed.arrival.intended_ns,
                 sent: None,
                 paused: Duration::ZERO,
+                stream_wait_since: None,
+                stream_wait_ns: 0,
                 patience: Patience::None,
                 resends: 0,
                 retries: 0,
@@ -576,6 +599,12 @@ impl Phase {
         if client.connection.is_free() {
             return self.send_on_stream(me, now);
         }
+        // Without an HTTP/2 socket, the request waits for a connection instead.
+        if client.connection.max_streams().is_some()
+            && let Some(request) = &mut client.request
+        {
+            request.stream_wait_since = Some(now);
+        }
         client.connection.wait(me);
         self.enter(me, State::Queued);
         self.start_deadline(me, now);
@@ -589,11 +618,13 @@ impl Phase {
         let Some(request) = &mut client.request else {
             return;
         };
-        let exchange = Exchange::new(me, &request.template, now);
+        let path = request.fetched.overrides.path.clone();
+        let exchange = Exchange::new(me, &request.template, path, now);
         let Some(stream) = client.connection.send(exchange, &request.fetched.overrides) else {
             return client.connection.wait(me);
         };
         let (series, intended_ns) = (request.series, request.intended_ns);
+        request.end_stream_wait(now);
         let is_first = request.sent.is_none();
         request.sent.get_or_insert(now);
         self.enter(me, State::Sent(stream));

@@ -47,9 +47,15 @@ pub(crate) enum Command {
         target: Arc<Target>,
         config: Arc<EngineConfig>,
         connections: Vec<u32>,
-        reply: std_mpsc::Sender<Result<Vec<Duration>, ConnectError>>,
+        reply: std_mpsc::Sender<Result<Connected, ConnectError>>,
     },
     Run(Box<Assignment>),
+}
+
+/// The connections that a shard has opened.
+pub(crate) struct Connected {
+    pub(crate) connect_times: Vec<Duration>,
+    pub(crate) max_streams: Option<u32>,
 }
 
 /// One shard's part of a phase.
@@ -135,9 +141,9 @@ async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
                 reply,
             } => {
                 let result = Pool::open(target, &config, &connections).await;
-                let result = result.map(|(opened, took)| {
-                    pool = Some(opened);
-                    took
+                let result = result.map(|(opened, connect_times)| Connected {
+                    connect_times,
+                    max_streams: pool.insert(opened).max_streams(),
                 });
                 // Sending fails if the engine has given up because another shard failed to connect.
                 let _ = reply.send(result);
@@ -225,6 +231,7 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         longest_wait: Duration::from_nanos(phase.longest_wait_ns),
         // Left empty: `Merge` adds it up from the intervals.
         send_lag: TimeHistogram::default(),
+        streams: phase.streams.take_usage(),
     });
     let _ = assignment.messages.send(ShardMessage::Done {
         shard,

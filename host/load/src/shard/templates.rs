@@ -29,6 +29,7 @@ pub(crate) struct Templates {
     /// Names of the series, by their index.
     pub(crate) names: Vec<Arc<str>>,
     shapes: Vec<Shape>,
+    path_prefix_bytes: usize,
     prepared: Vec<Rc<Prepared>>,
     /// What writes and watches have noted since the last interval.
     noted: Rc<RefCell<Versions>>,
@@ -86,6 +87,7 @@ impl Templates {
         Ok(Self {
             names,
             shapes,
+            path_prefix_bytes: path_prefix.len(),
             prepared: Vec::new(),
             noted,
         })
@@ -118,6 +120,7 @@ impl Templates {
             Rc::new(Prepared {
                 method: template.method.clone(),
                 path: template.path.clone(),
+                path_prefix_bytes: self.path_prefix_bytes,
                 headers,
                 head,
                 body: template.body.clone(),
@@ -126,6 +129,7 @@ impl Templates {
                 pointers: Rc::clone(&shape.pointers),
                 watch_events: Rc::clone(&shape.watch_events),
                 largest_answer: Cell::new(None),
+                has_valid_gzip: Cell::new(false),
                 versions: shape.versions.clone(),
             })
         };

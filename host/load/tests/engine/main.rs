@@ -9,8 +9,10 @@
 
 mod bodies;
 mod low_rates;
+mod responses;
 mod server;
 mod sources;
+mod streams;
 
 use std::{
     num::NonZeroU32,
@@ -23,7 +25,7 @@ use http::{HeaderMap, HeaderValue, Method};
 use kperf_load::{
     Engine, Stage, Stop,
     measure::self_check,
-    plan::{Drain, EngineConfig, Pace, PhasePlan, Protocol, Target},
+    plan::{EngineConfig, Pace, PhasePlan, Protocol, Target},
     request::{
         Batch, ExchangeKind, Outcomes, ShardContext, Source, SourceError, SourceFactory, Template,
     },
@@ -100,7 +102,7 @@ fn config(conns: u32, protocol: Protocol) -> EngineConfig {
         user_agent: HeaderValue::from_static("kperf-test"),
         max_outage: None,
         deadline: Some(Duration::from_secs(30)),
-        drain: Drain::ToDeadline,
+        drain: None,
         max_backlog: None,
         tick: Duration::ZERO,
         accept: HeaderValue::from_static("application/json"),
@@ -664,7 +666,7 @@ fn a_lost_connection_ends_its_exchanges_when_it_is_lost() {
 }
 
 #[test]
-fn waiting_for_a_stream_is_the_servers_lag_and_not_ours() {
+fn stream_wait_is_not_send_lag() {
     let options = Options {
         max_streams: Some(1),
         ..Options::default()
@@ -1155,7 +1157,7 @@ fn what_has_no_answer_after_the_drain_is_given_up() {
         };
         Engine::connect(server.target(), config).unwrap()
     };
-    let mut engine = connect(Drain::For(Duration::from_millis(300)));
+    let mut engine = connect(Some(Duration::from_millis(300)));
     let held = Template {
         kind: ExchangeKind::Watch {
             hold: Duration::from_secs(3600),
@@ -1184,7 +1186,7 @@ fn what_has_no_answer_after_the_drain_is_given_up() {
         total: None,
         ..drained
     };
-    let mut engine = connect(Drain::ToDeadline);
+    let mut engine = connect(None);
     let stop = Stop::new();
     let result = engine.run(&endless, &source, &stop, &mut |_| stop.stop());
     assert_eq!(result.ended, Ended::Interrupted);
@@ -1196,7 +1198,7 @@ fn what_has_no_answer_after_the_drain_is_given_up() {
 fn a_load_that_ends_early_drains_from_then_on() {
     let server = Server::start(Options::default());
     let config = EngineConfig {
-        drain: Drain::For(Duration::from_millis(300)),
+        drain: Some(Duration::from_millis(300)),
         deadline: None,
         ..config(1, Protocol::Http2)
     };

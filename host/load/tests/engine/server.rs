@@ -188,7 +188,11 @@ async fn serve<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
         seen.most_streams.fetch_max(open, Ordering::Relaxed);
         let (seen, killer) = (Arc::clone(&seen), Arc::clone(&killer));
         tokio::spawn(async move {
-            answer(request, respond, &killer, &seen).await;
+            match scripted_head(request.headers()) {
+                // The client may reset the stream at any time.
+                Some(head) => drop(send_scripted(head, request, respond).await),
+                None => answer(request, respond, &killer, &seen).await,
+            }
             seen.open_streams.fetch_sub(1, Ordering::Relaxed);
         });
         if options.goaway_every.is_some_and(|every| count % every == 0) {
@@ -224,6 +228,38 @@ fn gone(headers: &http::HeaderMap) -> Response<Bytes> {
     let body = serde_json::json!({"metadata": {"continue": own}});
     let response = Response::builder().status(410).header("x-why", "expired");
     response.body(body.to_string().into()).unwrap()
+}
+
+/// The response that a request describes: its body, with the status in `x-status` and the headers `x-content-type` and
+/// `x-content-encoding` without their prefix. None for other requests.
+fn scripted_head(headers: &http::HeaderMap) -> Option<Response<()>> {
+    let mut head = Response::builder().status(headers.get("x-status")?.as_bytes());
+    for name in ["content-type", "content-encoding"] {
+        if let Some(value) = headers.get(format!("x-{name}")) {
+            head = head.header(name, value);
+        }
+    }
+    head.body(()).ok()
+}
+
+/// Sends the request body back in frames of a few bytes. With `x-hold`, the stream then stays open.
+async fn send_scripted(
+    head: Response<()>,
+    request: Request<h2::RecvStream>,
+    mut respond: SendResponse<Bytes>,
+) -> Result<(), h2::Error> {
+    let is_held = request.headers().contains_key("x-hold");
+    let mut body = request.into_body();
+    let mut stream = respond.send_response(head, false)?;
+    while let Some(data) = body.data().await {
+        for frame in data?.chunks(7) {
+            stream.send_data(Bytes::copy_from_slice(frame), false)?;
+        }
+    }
+    if is_held {
+        std::future::poll_fn(|cx| stream.poll_reset(cx)).await?;
+    }
+    stream.send_data(Bytes::new(), true)
 }
 
 async fn answer(
@@ -417,7 +453,11 @@ async fn http1<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
             let number = seen.requests.fetch_add(1, Ordering::Relaxed) + 1;
             let path = request.uri().path().to_owned();
             let asked = request.headers().clone();
-            let length = request.into_body().collect().await?.to_bytes().len();
+            let body = request.into_body().collect().await?.to_bytes();
+            if let Some(head) = scripted_head(&asked) {
+                return Ok(head.map(|()| Full::new(body)));
+            }
+            let length = body.len();
             let mut response = Response::new(Full::new(Bytes::from(format!("{length}"))));
             match path.as_str() {
                 "/close-third" if number % 3 == 0 => {

@@ -48,7 +48,7 @@ fn is_measured(report: &Report, error: &Finding) -> bool {
         // A busy core reads answers as late as it sends requests. So the send lag shows the effect, as long as a client was
         // free whenever a request was due.
         "self-check/shard-cpu" => {
-            let hiding = ["closed-loop", "clients-busy", "dropped"];
+            let hiding = ["closed-loop", "clients-busy", "stream-wait", "dropped"];
             let is_known = is_late(report) && loads(report).all(|(_, load)| is_telling(load));
             is_known && !hiding.into_iter().any(has)
         }

@@ -32,6 +32,7 @@ fn rule(name: &str) -> Rule {
         "send_lag_p50" | "send_lag_p99" | "send_lag_max" | "shard_cpu" | "shard_without_core" => {
             Rule::Worst
         }
+        "stream_wait_p50" | "stream_wait_p99" | "stream_wait_max" => Rule::Worst,
         "achieved_rate" | "received_rate" | "cpu_per_request" | START_SKEW | LONGEST => {
             Rule::Derived
         }

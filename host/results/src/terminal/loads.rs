@@ -94,10 +94,24 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
             setting("pile_up")
         );
     }
+    write_stream_wait(phase, out);
     write_latency(&phase.overall, out);
     write_errors(phase, out);
     write_series(phase, out);
     writeln!(out);
+}
+
+fn write_stream_wait(phase: &report::Phase, out: &mut Page) {
+    let count = phase.counter(counter::STREAM_WAITS);
+    if count > 0 {
+        let [p50, p99, max] = ["stream_wait_p50", "stream_wait_p99", "stream_wait_max"]
+            .map(|name| seconds(phase.metric(name).unwrap_or_default()));
+        writeln!(
+            out,
+            "  stream wait  {count} of {} requests; p50 {p50}, p99 {p99}, max {max}",
+            phase.overall.sent
+        );
+    }
 }
 
 fn write_requests(all: &report::Series, length_ns: u64, out: &mut Page) {

@@ -13,6 +13,7 @@ use crate::{
     body::{Body, ChunkSource},
     cbor,
     faults::{FaultState, mix},
+    gzip,
     handle::Call,
     protobuf,
     registry::Resource,
@@ -72,6 +73,11 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
     );
     let now = Instant::now();
     let first_bookmark = timeout.saturating_sub(Duration::from_secs(2));
+    // The server treats every watch that starts with the existing objects as a watch list, if it allows bookmarks.
+    let is_gzip = wants_initial
+        && call.params.allow_watch_bookmarks
+        && store.version.compresses_watch_lists()
+        && gzip::takes_gzip(call.headers);
     let source = Watch {
         store: Arc::clone(store),
         faults: Arc::clone(&call.shared.faults),
@@ -89,9 +95,13 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
         ends: now + timeout,
         next_bookmark: now + first_bookmark.clamp(Duration::from_secs(1), BOOKMARK_EVERY),
         failed: false,
+        is_gzip,
     };
     let body = Body::stream(Box::new(source));
-    Ok(Answer::new(StatusCode::OK, content_type, body))
+    Ok(Answer {
+        is_gzip,
+        ..Answer::new(StatusCode::OK, content_type, body)
+    })
 }
 
 fn check_options(call: &Call<'_>) -> Result<(), Status> {
@@ -156,6 +166,7 @@ struct Watch {
     ends: Instant,
     next_bookmark: Instant,
     failed: bool,
+    is_gzip: bool,
 }
 
 type Chunk = Option<(Bytes, Box<dyn ChunkSource>)>;
@@ -163,7 +174,10 @@ type Chunk = Option<(Bytes, Box<dyn ChunkSource>)>;
 impl ChunkSource for Watch {
     fn next(mut self: Box<Self>) -> Pin<Box<dyn Future<Output = Chunk> + Send>> {
         Box::pin(async move {
-            let chunk = self.chunk().await?;
+            let mut chunk = self.chunk().await?;
+            if self.is_gzip {
+                chunk = gzip::member(&chunk);
+            }
             while let Some(until) = self.faults.stalled_until() {
                 tokio::time::sleep_until(until.into()).await;
             }

@@ -1,5 +1,10 @@
 //! Tests watches, and the events that the life cycle of objects causes.
 
+use std::io::Read as _;
+
+use flate2::bufread::GzDecoder;
+use http::Method;
+use kperf_sim::SimConfig;
 use serde_json::json;
 
 use crate::client::{Client, small, start};
@@ -266,4 +271,40 @@ async fn dependents_go_with_their_last_owner_unless_orphaned() {
         ]
     );
     assert_eq!(writer.get(&format!("{all}/orphan")).await.code, 200);
+}
+
+#[tokio::test]
+async fn watch_lists_are_gzip_members_from_1_37() {
+    const LIST: &str =
+        "&sendInitialEvents=true&resourceVersionMatch=NotOlderThan&allowWatchBookmarks=true";
+    for (version, query, encoding, is_compressed) in [
+        ("1.37", LIST, "gzip", true),
+        ("1.37", LIST, "identity", false),
+        ("1.37", "", "gzip", false),
+        ("1.36", LIST, "gzip", false),
+    ] {
+        let sim = start(SimConfig {
+            version: version.parse().unwrap(),
+            ..small()
+        });
+        let path = format!("/api/v1/configmaps?watch=true&timeoutSeconds=1{query}");
+        let mut client = Client::new(&sim).await;
+        let headers = [("accept-encoding", encoding)];
+        let response = client.send(Method::GET, &path, &headers, "").await.unwrap();
+        assert_eq!(
+            response.headers.contains_key("content-encoding"),
+            is_compressed,
+            "{version} {query} {encoding}"
+        );
+        if is_compressed {
+            let mut body = &response.body[..];
+            let [objects, bookmark] = [(); 2].map(|()| {
+                let mut text = String::new();
+                GzDecoder::new(&mut body).read_to_string(&mut text).unwrap();
+                text
+            });
+            assert_eq!(objects.matches("\"ADDED\"").count(), 6);
+            assert!(bookmark.contains("initial-events-end"), "{bookmark}");
+        }
+    }
 }

@@ -3,7 +3,7 @@
 //! As kperf's runner does it: defaults fill only the first spec, later ones have to say everything;
 //! connections, content type and HTTP version are those of the first spec; flags only go with one spec.
 
-use std::time::Duration;
+use std::{ops::RangeInclusive, time::Duration};
 
 use kperf_load::plan::{EngineConfig, Pace, PhasePlan, Protocol};
 
@@ -19,6 +19,12 @@ const DEFAULT_TOTAL: i64 = 1000;
 pub const MAX_CONNS: u32 = 100_000;
 /// Most clients of a spec.
 pub const MAX_CLIENTS: u32 = 1_000_000;
+
+/// Rates of an open loop, in requests per second. Below this range the time between two requests exceeds 30 years. Above it,
+/// the count of scheduled requests reaches its limit within about an hour.
+const RATES: RangeInclusive<f64> = 1e-9..=1e15;
+/// Longest duration of a spec, as for flags. Clocks can add it without overflow.
+const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
 /// A profile with nothing left open.
 #[derive(Clone, Debug)]
@@ -117,8 +123,22 @@ impl Rules<'_> {
         if !(rate >= 0.0 && rate.is_finite()) {
             let message = format!("rate requires >= 0: {rate}");
             self.broken(spec, "rate", flags.rate.is_some(), message);
+        } else if rate != 0.0 && !RATES.contains(&rate) {
+            let message = format!(
+                "rate must be between {:e} and {:e} requests per second, or 0 for no rate limit: {rate:e}",
+                RATES.start(),
+                RATES.end()
+            );
+            self.broken(spec, "rate", flags.rate.is_some(), message);
         }
         let (total, duration) = self.amount(spec);
+        if let Some(duration) = duration.filter(|duration| *duration > MAX_DURATION) {
+            let message = format!(
+                "duration must be at most 100 years: {} s",
+                duration.as_secs()
+            );
+            self.broken(spec, "duration", flags.duration.is_some(), message);
+        }
         let clients = self.count(spec, "client", (flags.client, spec.client), MAX_CLIENTS);
         if !self.is_first && spec.content_type.is_none() {
             self.broken(

@@ -406,10 +406,16 @@ fn verdict(
         .unwrap_or_default();
     let Some((held, of_held)) = highest else {
         return Verdict::failed(match lowest_missed {
-            Some((rate, step)) => format!(
-                "no answer: the limits do not even hold at {rate} {what}: {}{ended}",
-                why_missed(&step),
-            ),
+            Some((rate, step)) => {
+                let streams = match step.numbers.cause(&causes::Numbers::default()) {
+                    cause @ causes::Cause::Streams(_) => format!("; {}", cause.sentence()),
+                    _ => String::new(),
+                };
+                format!(
+                    "no answer: the limits do not even hold at {rate} {what}: {}{streams}{ended}",
+                    why_missed(&step)
+                )
+            }
             None => "no answer: there was no time for a step".to_owned(),
         });
     };
@@ -429,7 +435,7 @@ fn verdict(
     }
     let cause = step.numbers.cause(&of_held.numbers);
     let in_words = cause.sentence();
-    if matches!(cause, causes::Cause::Client(_)) {
+    if matches!(cause, causes::Cause::Client(_) | causes::Cause::Streams(_)) {
         // Pods are created from this machine, even if runners send the load of requests.
         let in_words = match what {
             "pods a second" => "this machine cannot create more: search from another one",

@@ -1,7 +1,7 @@
 //! A step that sends requests at one rate.
 
 use causes::{
-    MEASURED, Numbers,
+    MEASURED, Numbers, STREAM_WAIT,
     judge::{judge, measures},
 };
 use kperf_sdk::benchmark::prelude::*;
@@ -142,7 +142,7 @@ impl Load {
             let message = format!("the load {name} {}: {}", outcome.ended, outcome.reason);
             return Err(Failure::new("load", message));
         }
-        let more = [&BACKLOG[..], &MEASURED].concat();
+        let more = [&BACKLOG[..], &MEASURED, &[STREAM_WAIT]].concat();
         let judged = judge(name, &self.limits, &more, &reading)?;
         let numbers = &judged.numbers;
         let (backlog, numbers) = numbers.split_at(BACKLOG.len().min(numbers.len()));
@@ -150,6 +150,7 @@ impl Load {
         let busy_clients = self.chosen_clients.filter(|_| backlog.all_wait());
         let numbers = Numbers::new(numbers, rate * seconds as f64)
             .busy_clients(busy_clients.map(|clients| clients * u64::from(self.runners)))
+            .stream_wait(numbers.last().copied().flatten())
             .unread(judged.unread.clone());
         judged.check(numbers.has_times())?;
         let mut missed = judged.missed;

@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 
 use causes::{
-    MEASURED, Numbers,
+    MEASURED, Numbers, STREAM_WAIT,
     judge::{judge, measures},
 };
 use kperf_sdk::benchmark::prelude::*;
@@ -178,7 +178,8 @@ impl<'c> Sizes<'c> {
         } else {
             self.limits
         };
-        let judged = judge(&self.creations(name), limits, &MEASURED, &reading)?;
+        let more = [&MEASURED[..], &[STREAM_WAIT]].concat();
+        let judged = judge(&self.creations(name), limits, &more, &reading)?;
         judged.check(missed.is_empty())?;
         // What could not be created now can be created no better a moment later.
         let is_certain = !missed.is_empty() && !matches!(self.grow, Grow::Watchers(_));
@@ -190,7 +191,8 @@ impl<'c> Sizes<'c> {
         } else {
             measures(&reading)
         };
-        let numbers = Numbers::new(&judged.numbers, size as f64);
+        let numbers = Numbers::new(&judged.numbers, size as f64)
+            .stream_wait(judged.numbers.last().copied().flatten());
         Ok(Step {
             missed,
             is_certain,

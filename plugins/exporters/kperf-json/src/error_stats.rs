@@ -67,12 +67,23 @@ pub(crate) fn error_stats(classes: &report::Counts, style: Style) -> ErrorStats 
         Style::Map => {
             let mut map = BTreeMap::new();
             for (class, count) in classes.iter().filter(|(_, count)| **count > 0) {
-                add(&mut map, class, *count);
+                match class.split_once('/') {
+                    Some((name, _)) if !is_kperf_class(name) => {
+                        add(&mut map, &format!("unknown/{class}"), *count)
+                    }
+                    _ => add(&mut map, class, *count),
+                }
             }
             ErrorStats::Map(map)
         }
         Style::Classic => ErrorStats::Classic(classic(classes)),
     }
+}
+
+/// True for the four error types of kperf's format. Other classes, such as `content-type`, become the start of the message of
+/// an `unknown` error.
+pub(crate) fn is_kperf_class(class: &str) -> bool {
+    matches!(class, "http" | "http2-protocol" | "connection" | "unknown")
 }
 
 fn classic(classes: &report::Counts) -> Classic {

@@ -17,7 +17,7 @@ use serde::Serialize;
 use kperf_sdk::report;
 
 use crate::{
-    error_stats::{ErrorStats, Style, error_stats},
+    error_stats::{ErrorStats, Style, error_stats, is_kperf_class},
     percentiles::{Latencies, Pairs, of_histogram},
 };
 
@@ -303,19 +303,19 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
                 .map(|one| one.name.as_str())
                 .unwrap_or_default();
             let (method, url) = method_and_url(name, server);
-            let is_http = failure.class == "http";
+            let (class, code, message) = match failure.class.as_str() {
+                "http" => ("http", failure.status, String::new()),
+                class if is_kperf_class(class) => (class, 0, failure.message.clone()),
+                class => ("unknown", 0, format!("{class}/{}", failure.message)),
+            };
             Some(ResponseError {
                 method,
                 url,
                 timestamp: rfc3339_nano(*intended_unix_us, *response_ns),
                 duration: go_json::seconds(*response_ns),
-                class: failure.class.clone(),
-                code: if is_http { failure.status } else { 0 },
-                message: if is_http {
-                    String::new()
-                } else {
-                    failure.message.clone()
-                },
+                class: class.to_owned(),
+                code,
+                message,
             })
         })
         .collect()

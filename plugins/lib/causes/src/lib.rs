@@ -14,6 +14,8 @@ const LATE_SECONDS: f64 = 0.01;
 const LATE_SHARE: f64 = 0.1;
 /// With fewer requests, the highest percentile is a single request, which may be late by accident.
 const TELLING_REQUESTS: f64 = 100.0;
+/// Shorter waits for an HTTP/2 stream explain nothing, in seconds.
+const MIN_STREAM_WAIT: f64 = 0.001;
 /// A server is busy if it uses or waits for this share of all cores.
 const BUSY_SERVER: f64 = 0.85;
 /// If there are too few cores, one in a hundred pieces of work waits at least this long for one, in seconds. On a calm
@@ -54,6 +56,9 @@ pub const MEASURED: [&str; 17] = [
     "server_restarted",
 ];
 
+/// The expression for [`Numbers::stream_wait`].
+pub const STREAM_WAIT: &str = "stream_wait_p99";
+
 /// Measurements of a step; `None` = not measured.
 #[derive(Clone, Debug, Default)]
 pub struct Numbers {
@@ -85,6 +90,7 @@ pub struct Numbers {
     webhook: Option<Webhook>,
     /// The number of clients that the user chose, if all of them waited for answers.
     busy_clients: Option<u64>,
+    stream_wait_p99: Option<f64>,
     /// Why the server's own numbers are missing.
     unread: Option<String>,
 }
@@ -112,6 +118,8 @@ pub enum Cause {
     CoreWait(f64),
     /// The number of clients that the user chose.
     Clients(u64),
+    /// The load generator's connections: requests waited for an HTTP/2 stream, for this many seconds at p99.
+    Streams(f64),
     /// An API server that ended and began anew.
     Restart,
     /// A limit on the memory of an API server, which then spends its time on collecting garbage.
@@ -153,6 +161,7 @@ impl Numbers {
             priority_level: None,
             webhook: None,
             busy_clients: None,
+            stream_wait_p99: None,
             unread: None,
         }
     }
@@ -220,6 +229,12 @@ impl Numbers {
         self
     }
 
+    /// Adds the value of [`STREAM_WAIT`].
+    pub fn stream_wait(mut self, seconds: Option<f64>) -> Self {
+        self.stream_wait_p99 = seconds;
+        self
+    }
+
     /// Adds how much too late this machine sent, unless a load has measured that.
     pub fn late(mut self, seconds: Option<f64>) -> Self {
         self.lag = seconds;
@@ -266,6 +281,13 @@ impl Numbers {
         }
         if let Some(cause) = self.processors() {
             return cause;
+        }
+        // Clients that wait for a stream are busy too, and more clients would not help.
+        let explains = |wait: &f64| {
+            *wait >= MIN_STREAM_WAIT && (*wait >= whole * LATE_SHARE || self.busy_clients.is_some())
+        };
+        if let Some(wait) = self.stream_wait_p99.filter(explains) {
+            return Cause::Streams(wait);
         }
         if let Some(clients) = self.busy_clients {
             return Cause::Clients(clients);
@@ -383,6 +405,10 @@ impl Cause {
             ),
             Self::Clients(clients) => format!(
                 "the clients, as all {clients} waited for answers: give more with --client, or leave it out"
+            ),
+            Self::Streams(seconds) => format!(
+                "requests waited for an HTTP/2 stream (p99 {}): raise --conns",
+                kperf_text::seconds(*seconds)
             ),
             Self::Restart => "the API server itself, which ended and began anew: its log, or that of \
                               its machine, says whether it ran out of memory"

@@ -295,3 +295,18 @@ fn a_client_that_waits_for_a_core_is_busy() {
     };
     assert!(is_late(1000.0) && !is_late(20.0));
 }
+
+#[test]
+fn stream_wait_is_the_cause_unless_the_server_is_saturated() {
+    let cause = |numbers: Numbers, wait| numbers.stream_wait(Some(wait)).cause(&calm());
+    assert_eq!(cause(calm(), 0.9), Cause::Streams(0.9));
+    assert_eq!(cause(calm(), 0.05), Cause::Unknown(None));
+    let busy = || calm().busy_clients(Some(200));
+    assert_eq!(cause(busy(), 0.05), Cause::Streams(0.05));
+    assert_eq!(cause(busy(), 0.0), Cause::Clients(200));
+    let saturated = Numbers {
+        cores_used: Some(1.9),
+        ..calm()
+    };
+    assert_eq!(cause(saturated, 0.9), Cause::ServerCpu(1.9, 2.0));
+}

@@ -1,7 +1,7 @@
 use std::time::SystemTime;
 
 use super::*;
-use crate::result::Series;
+use crate::result::{Series, StreamUsage};
 
 fn plan(pace: Pace) -> PhasePlan {
     PhasePlan {
@@ -36,6 +36,7 @@ fn result(counters: &[(&'static str, u64)], cpu: Duration, lag: Duration) -> Pha
             sending_without_core: Duration::ZERO,
             longest_wait: Duration::ZERO,
             send_lag,
+            streams: StreamUsage::default(),
         }],
         raw: None,
         watch_delivery: TimeHistogram::default(),
@@ -188,4 +189,46 @@ fn failures_and_closed_loops_are_said() {
         ["closed-loop", "source-failed", "no-success"]
     );
     assert_eq!(verdict.level, Level::Invalid);
+}
+
+/// A phase in which `count` of 1000 requests waited for a stream.
+fn with_stream_waits(count: usize, wait_ms: u64, service_ms: u64, watches: bool) -> PhaseResult {
+    let mut result = result(SENT, Duration::ZERO, Duration::ZERO);
+    result.shards[0].streams = StreamUsage {
+        waits: std::iter::repeat_n(wait_ms * 1_000_000, count).collect(),
+        max_service_time: Duration::from_millis(service_ms),
+        is_exhausted_by_watches: watches,
+    };
+    result
+}
+
+#[test]
+fn stream_wait_is_an_error_unless_a_slow_server_explains_it() {
+    for (count, wait_ms, service_ms, watches, expected) in [
+        (0, 0, 10, true, None),
+        (5, 10, 10, false, None),
+        (5, 500, 10, false, Some(Severity::Note)),
+        (500, 10, 1, false, Some(Severity::Warning)),
+        (500, 2000, 2000, false, Some(Severity::Warning)),
+        (500, 2000, 50, false, Some(Severity::Error)),
+        (1, 2000, 5000, true, Some(Severity::Error)),
+    ] {
+        let result = with_stream_waits(count, wait_ms, service_ms, watches);
+        let findings = self_check(&result, &plan(OPEN)).findings;
+        let severity = findings.first().map(|finding| finding.severity);
+        assert_eq!(severity, expected, "{count} waits of {wait_ms} ms");
+    }
+}
+
+#[test]
+fn stream_wait_replaces_advice_to_add_clients() {
+    let mut result = with_stream_waits(500, 2000, 50, false);
+    result.shards[0].longest_wait = Duration::from_secs(1);
+    result.counters.insert(counter::DROPPED, 200);
+    let verdict = self_check(&result, &plan(OPEN));
+    assert_eq!(codes(&verdict), ["stream-wait", "dropped"]);
+    for finding in verdict.findings {
+        assert!(finding.message.contains("--conns"), "{finding:?}");
+        assert!(!finding.message.contains("add clients"), "{finding:?}");
+    }
 }

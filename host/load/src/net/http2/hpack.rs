@@ -9,6 +9,7 @@ use std::borrow::Cow;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 
 use super::{Origin, huffman};
+use crate::content_type;
 
 /// The static table (RFC 7541, appendix A). The entry at `i` has the index `i + 1`.
 #[rustfmt::skip]
@@ -40,11 +41,21 @@ const STATUS_FIRST: u32 = 8;
 const STATUS_LAST: u32 = 14;
 const CONTENT_ENCODING: u32 = 26;
 const CONTENT_LENGTH: u32 = 28;
+const CONTENT_TYPE: u32 = 31;
 /// Header names in Huffman code, to compare with encoded names.
 const CODED_CONTENT_ENCODING: &[u8] = &[
     0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc5, 0xa8, 0x87, 0x90, 0xd5, 0x4d,
 ];
 const CODED_CONTENT_LENGTH: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xd4, 0x16, 0xa9, 0x93, 0x3f];
+const CODED_CONTENT_TYPE: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc9, 0xf5, 0x59, 0x7f];
+/// The usual values of `content-type` in Huffman code, so that they need not be decoded for every response.
+const CODED_JSON: &[u8] = &[
+    0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x74, 0x41, 0xea,
+];
+const CODED_PROTOBUF: &[u8] = &[
+    0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x77, 0xaa, 0x45, 0xfa, 0xdb, 0x19, 0x6c, 0xa8,
+    0xa9, 0x2a, 0x17, 0xae, 0xc3, 0xa4, 0xf1, 0xdb, 0x2f,
+];
 
 /// Sets the size of this client's dynamic table to zero, at the start of the first block. This satisfies any limit in the
 /// server's SETTINGS (RFC 7541, section 4.2).
@@ -176,6 +187,7 @@ pub(crate) struct Response<'a> {
     pub(crate) announced_bytes: Option<u64>,
     /// `content-encoding` is `gzip`.
     pub(crate) is_gzip: bool,
+    content_type: Option<Text<'a>>,
     block: &'a [u8],
 }
 
@@ -189,6 +201,7 @@ impl<'a> Response<'a> {
             status: first.status()?,
             announced_bytes: None,
             is_gzip: false,
+            content_type: None,
             block,
         };
         while let Some(field) = fields.next()? {
@@ -203,9 +216,20 @@ impl<'a> Response<'a> {
                 response.announced_bytes = Some(length);
             } else if field.is_content_encoding() {
                 response.is_gzip = *field.value.decode()? == *b"gzip";
+            } else if field.is_content_type() {
+                response.content_type.get_or_insert(field.value);
             }
         }
         Ok(response)
+    }
+
+    /// The first `content-type`. Allocates only for unusual values.
+    pub(crate) fn content_type(&self) -> Option<Cow<'a, [u8]>> {
+        match self.content_type? {
+            Text::Coded(coded) if coded == CODED_JSON => Some(content_type::JSON.into()),
+            Text::Coded(coded) if coded == CODED_PROTOBUF => Some(content_type::PROTOBUF.into()),
+            text => text.decode().ok(),
+        }
     }
 
     /// The first value of a header, by its lower-case name.
@@ -288,6 +312,14 @@ impl Field<'_> {
             Text::Static(index, _) => index == CONTENT_ENCODING,
             Text::Plain(name) => name == b"content-encoding",
             Text::Coded(name) => name == CODED_CONTENT_ENCODING,
+        }
+    }
+
+    fn is_content_type(&self) -> bool {
+        match self.name {
+            Text::Static(index, _) => index == CONTENT_TYPE,
+            Text::Plain(name) => name == b"content-type",
+            Text::Coded(name) => name == CODED_CONTENT_TYPE,
         }
     }
 

@@ -227,6 +227,11 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
+    /// The server's limit of concurrent streams; `u32::MAX` if it has none.
+    pub(crate) fn max_streams(&self) -> u32 {
+        self.max_streams
+    }
+
     pub(crate) fn open_streams(&self) -> usize {
         self.streams.len()
     }

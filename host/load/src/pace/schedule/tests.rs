@@ -56,3 +56,20 @@ fn listed_times_must_ascend_and_are_forgotten() {
     assert_eq!(arrivals.due(4), 2);
     assert_eq!(arrivals.due(9), 3);
 }
+
+#[test]
+fn due_terminates_at_extreme_rates() {
+    for rate in [f64::MIN_POSITIVE, 1e-18, 1e-9, 1e12, 1e18, 1e30, f64::MAX] {
+        for now_ns in [0, 1, 1_000_000_007, 1 << 53, u64::MAX - 1] {
+            let mut total = 0_u64;
+            for share in shares(3) {
+                let arrivals = ConstantRate::new(rate, share);
+                let due = arrivals.due(now_ns);
+                assert!(arrivals.intended_ns(due) > now_ns, "{rate} {now_ns}");
+                assert!(due == 0 || arrivals.intended_ns(due - 1) <= now_ns);
+                total += due;
+            }
+            assert!((1..=MAX_ARRIVALS).contains(&total), "{rate} {now_ns}");
+        }
+    }
+}

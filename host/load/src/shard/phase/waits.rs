@@ -33,6 +33,11 @@ impl Phase {
             && let State::Sent(stream) = self.enter(me, State::Idle)
         {
             self.enter(me, State::Holding(stream));
+            if let Some(Client { connection, .. }) = self.clients.get(me as usize) {
+                // Held watches do not count as in flight.
+                self.streams.is_exhausted_by_watches |=
+                    connection.in_flight.get() == 0 && connection.is_at_stream_limit();
+            }
             let hold = if self.is_stopped || self.is_time_up {
                 Duration::ZERO
             } else {
@@ -123,7 +128,7 @@ impl Phase {
         match self.enter(me, State::Idle) {
             State::Holding(stream) => {
                 if let Some(exchange) = stream.cancel() {
-                    self.finish(me, exchange.complete(End::Complete, Instant::now()));
+                    self.finish(me, exchange.close_watch(Instant::now()));
                 }
             }
             State::Paused { answer, .. } => self.finish(me, answer),
@@ -152,9 +157,10 @@ impl Phase {
         };
         client.connection.leave(me);
         let request = client.request.as_ref();
-        let was_sent = request.is_some_and(|request| request.sent.is_some());
+        let lacks_stream = request
+            .is_none_or(|request| request.sent.is_none() || request.stream_wait_since.is_some());
         let end = match why {
-            End::Deadline if !was_sent => End::NoStream,
+            End::Deadline if lacks_stream => End::NoStream,
             why => why,
         };
         self.finish(me, Completion::without_answer(me, end));

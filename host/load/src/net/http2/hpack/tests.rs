@@ -178,3 +178,29 @@ fn numbers_are_written_as_decimals() {
         assert_eq!(decimal(number, &mut [0; 20]), number.to_string().as_bytes());
     }
 }
+
+#[test]
+fn finds_content_type_in_any_encoding() {
+    let coded = |text: &[u8]| [&[0x80 | text.len() as u8], text].concat();
+    let plain = |text: &[u8]| [&[text.len() as u8], text].concat();
+    let names = [
+        vec![0x0f, 16],
+        [vec![0], coded(CODED_CONTENT_TYPE)].concat(),
+        [vec![0], plain(b"content-type")].concat(),
+    ];
+    assert_eq!(
+        huffman::decode(CODED_CONTENT_TYPE).unwrap(),
+        b"content-type"
+    );
+    for name in names {
+        for text in [CODED_JSON, CODED_PROTOBUF, CODED_CONTENT_LENGTH] {
+            let decoded = huffman::decode(text).unwrap();
+            for value in [coded(text), plain(&decoded)] {
+                let block = [&[0x88][..], &name, &value].concat();
+                let response = Response::parse(&block).unwrap();
+                assert_eq!(response.content_type().unwrap(), decoded);
+            }
+        }
+    }
+    assert_eq!(Response::parse(&[0x88]).unwrap().content_type(), None);
+}

@@ -1,0 +1,197 @@
+//! Tests responses with status 2xx that must fail, and similar responses that must not.
+
+use std::{io::Write as _, time::Duration};
+
+use flate2::{Compression, write::GzEncoder};
+use http::Method;
+use kperf_load::{
+    Engine, Stop,
+    plan::{Protocol, Target},
+    request::{ExchangeKind, Template},
+    result::{PhaseResult, counter},
+};
+
+use crate::{
+    assert_all_good, config, errors, plan, repeat, run_with,
+    server::{BOOKMARK, Options, Server},
+    template,
+};
+
+const PODS: &str = "/api/v1/pods";
+const EVENT: &str = "{\"type\":\"ADDED\",\"object\":{}}\n";
+const WATCH: ExchangeKind = ExchangeKind::Watch {
+    hold: Duration::from_secs(60),
+};
+const KINDS: [ExchangeKind; 4] = [
+    ExchangeKind::Request,
+    ExchangeKind::Pages,
+    ExchangeKind::WatchList,
+    WATCH,
+];
+const JSON: (&str, &str) = ("x-content-type", "application/json");
+const HTML: (&str, &str) = ("x-content-type", "text/html; charset=utf-8");
+const GZIP: (&str, &str) = ("x-content-encoding", "gzip");
+
+/// A request that makes the test server respond with these headers and this body.
+fn scripted(
+    path: &'static str,
+    kind: ExchangeKind,
+    headers: &[(&'static str, &str)],
+    body: &[u8],
+) -> Template {
+    let mut template = Template {
+        kind,
+        body: body.to_vec().into(),
+        ..template(path)
+    };
+    for (name, value) in [("x-status", "200")].iter().chain(headers) {
+        template.headers.insert(*name, value.parse().unwrap());
+    }
+    template
+}
+
+/// Sends a request three times over HTTP/2, and three times over HTTP/1.1.
+fn over_both_protocols(template: &Template) -> [PhaseResult; 2] {
+    [false, true].map(|http1| {
+        let options = Options {
+            http1,
+            ..Options::default()
+        };
+        run_with(options, 1, &plan(3, 1), &repeat(vec![template.clone()])).0
+    })
+}
+
+#[track_caller]
+fn assert_fails(template: &Template, error: &str) {
+    for result in over_both_protocols(template) {
+        assert_eq!(errors(&result), [(error, 3)], "{template:?}");
+        assert_eq!(result.series[0].succeeded, 0);
+        assert!(result.series[0].response_time.is_empty());
+    }
+}
+
+fn members(texts: &[&str]) -> Vec<u8> {
+    let member = |text: &&str| {
+        let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
+        encoder.write_all(text.as_bytes()).unwrap();
+        encoder.finish().unwrap()
+    };
+    texts.iter().flat_map(member).collect()
+}
+
+#[test]
+fn watches_count_events_of_all_gzip_members() {
+    let body = members(&[EVENT, EVENT, EVENT, &format!("{BOOKMARK}\n")]);
+    for kind in [ExchangeKind::WatchList, WATCH] {
+        for result in over_both_protocols(&scripted(PODS, kind, &[JSON, GZIP], &body)) {
+            assert_all_good(&result, 3);
+            assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 12);
+        }
+    }
+}
+
+#[test]
+fn gzip_errors_fail_requests_of_every_kind() {
+    let good = members(&[EVENT, EVENT]);
+    let mut bad_checksum = good.clone();
+    bad_checksum[good.len() - 8] ^= 1;
+    let trailing = [&good[..], b"<html>Bad Gateway</html>"].concat();
+    for kind in KINDS {
+        for (body, error) in [
+            (&bad_checksum[..], "content-encoding/corrupt gzip data"),
+            (&trailing, "content-encoding/corrupt gzip data"),
+            (EVENT.as_bytes(), "content-encoding/corrupt gzip data"),
+            (
+                &good[..good.len() - 3],
+                "content-encoding/truncated gzip data",
+            ),
+        ] {
+            assert_fails(&scripted(PODS, kind, &[JSON, GZIP], body), error);
+        }
+    }
+}
+
+#[test]
+fn closing_a_watch_within_a_member_is_no_failure() {
+    let body = members(&[EVENT, EVENT]);
+    let kind = ExchangeKind::Watch {
+        hold: Duration::from_millis(100),
+    };
+    let watch = scripted(
+        PODS,
+        kind,
+        &[JSON, GZIP, ("x-hold", "1")],
+        &body[..body.len() - 12],
+    );
+    let (result, _) = run_with(Options::default(), 1, &plan(3, 3), &repeat(vec![watch]));
+    assert_all_good(&result, 3);
+}
+
+#[test]
+fn html_page_fails_requests_of_every_kind() {
+    for kind in KINDS {
+        assert_fails(
+            &scripted(PODS, kind, &[HTML], b"<html>\n"),
+            "content-type/text/html",
+        );
+        assert_fails(
+            &scripted(PODS, kind, &[], b"<html>\n"),
+            "content-type/missing",
+        );
+        assert_fails(&scripted(PODS, kind, &[], b""), "content-type/missing");
+    }
+    for method in [Method::POST, Method::PUT, Method::PATCH, Method::DELETE] {
+        let write = Template {
+            method,
+            ..scripted(PODS, ExchangeKind::Request, &[HTML], b"<html>")
+        };
+        assert_fails(&write, "content-type/text/html");
+    }
+}
+
+#[test]
+fn error_status_takes_precedence() {
+    let headers = [HTML, GZIP, ("x-status", "502")];
+    assert_fails(
+        &scripted(PODS, ExchangeKind::Request, &headers, b"<html>"),
+        "http/502",
+    );
+}
+
+#[test]
+fn exempt_responses_succeed() {
+    for (path, headers, body) in [
+        ("/api/v1/namespaces/a/pods/b/log", &[HTML][..], "text"),
+        ("/api/v1/nodes/a/proxy/logs/", &[HTML], "<html>"),
+        ("/healthz", &[HTML], "ok"),
+        (PODS, &[HTML, ("accept", "text/html")], "<html>"),
+        (PODS, &[("x-content-type", "application/yaml")], "items: []"),
+        (PODS, &[("x-status", "204")], ""),
+        (PODS, &[], "{}"),
+    ] {
+        let request = scripted(path, ExchangeKind::Request, headers, body.as_bytes());
+        for result in over_both_protocols(&request) {
+            assert_all_good(&result, 3);
+        }
+    }
+}
+
+#[test]
+fn content_type_is_checked_under_a_path_prefix() {
+    let server = Server::start(Options::default());
+    let target = Target {
+        path_prefix: "/api/v1/namespaces/a/services/b/proxy".to_owned(),
+        ..server.target()
+    };
+    let mut engine = Engine::connect(target, config(1, Protocol::Http2)).unwrap();
+    let requests =
+        [PODS, "/healthz"].map(|path| scripted(path, ExchangeKind::Request, &[HTML], b"<html>"));
+    let result = engine.run(
+        &plan(4, 1),
+        &repeat(requests.to_vec()),
+        &Stop::new(),
+        &mut |_| {},
+    );
+    assert_eq!(errors(&result), [("content-type/text/html", 2)]);
+    assert_eq!(result.series[1].succeeded, 2);
+}

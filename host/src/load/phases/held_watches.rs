@@ -1,0 +1,114 @@
+//! Predicts whether the held watches of a phase occupy all HTTP/2 streams, so that other requests have to wait.
+//!
+//! Only generators know how many watches they hold, so a second instance of each generates requests that are never sent.
+
+use std::{
+    cmp::Reverse,
+    collections::{BinaryHeap, VecDeque},
+    time::{Duration, Instant},
+};
+
+use kperf_load::{
+    mix::Mix,
+    plan::{Pace, PhasePlan},
+    request::{ExchangeKind, Source},
+};
+use kperf_runtime::{OpenContext, SharedInstances};
+use tracing::subscriber::NoSubscriber;
+
+use super::PhaseSpec;
+
+/// Limits of the prediction. Watches beyond them are reported by the self-check after the run.
+const MAX_REQUESTS: u64 = 100_000;
+const MAX_TIME: Duration = Duration::from_secs(2);
+const BATCH_SIZE: u32 = 256;
+
+/// A warning if a request of the phase will be due while held watches occupy all streams.
+pub(super) fn warning(spec: &PhaseSpec, conns: u32, max_streams: u32) -> Option<String> {
+    let streams = u64::from(conns) * u64::from(max_streams);
+    // A client uses one stream at most.
+    if max_streams == 0 || u64::from(spec.plan.clients) <= streams {
+        return None;
+    }
+    // The generators' messages would repeat those of the run.
+    let demand = tracing::subscriber::with_default(NoSubscriber::new(), || {
+        Some(peak_stream_demand(&mut open(spec)?, &spec.plan))
+    })?;
+    (demand > streams).then(|| {
+        format!(
+            "warning: {}: held watches will occupy all HTTP/2 streams (the server allows {max_streams} per connection, and \
+             --conns is {conns}), so other requests will wait for a stream; use --conns {} to give every client a stream",
+            spec.plan.name,
+            spec.plan.clients.div_ceil(max_streams),
+        )
+    })
+}
+
+/// The generators of a phase; none if they hold no watches. They get no files, because reading a log twice is too expensive.
+fn open(spec: &PhaseSpec) -> Option<Mix> {
+    let mut instances = SharedInstances::default();
+    let sources = spec.entries.iter().map(|entry| {
+        let context = OpenContext {
+            shards: 1,
+            ..OpenContext::default()
+        };
+        let source: Box<dyn Source> = Box::new(entry.open(context, &mut instances).ok()?);
+        Some((entry.shares, source))
+    });
+    let mix = Mix::new(sources.collect::<Option<_>>()?, 0, 0).ok()?;
+    let mut kinds = mix.templates().iter().map(|template| template.kind);
+    kinds
+        .any(|kind| matches!(kind, ExchangeKind::Watch { .. }))
+        .then_some(mix)
+}
+
+/// The highest number of streams needed at once, if the server responded instantly: the held watches, and one more request.
+fn peak_stream_demand(source: &mut dyn Source, plan: &PhasePlan) -> u64 {
+    let started = Instant::now();
+    let total = plan.total.unwrap_or(u64::MAX).min(MAX_REQUESTS);
+    let end_ns = plan
+        .duration
+        .map_or(u128::MAX, |duration| duration.as_nanos());
+    let (mut watch_ends_ns, mut own_times_ns) = (BinaryHeap::new(), VecDeque::new());
+    let (mut index, mut peak) = (0, 0);
+    while started.elapsed() < MAX_TIME
+        && let Ok(batch) = source.next(BATCH_SIZE)
+    {
+        for row in batch.rows() {
+            let due_ns = match plan.pace {
+                _ if source.owns_arrivals() => next_own_time(source, &mut own_times_ns),
+                Pace::Open { rate_per_sec } => Some((index as f64 * 1e9 / rate_per_sec) as u64),
+                Pace::Closed => Some(0),
+            };
+            let due_ns = due_ns.map_or(u128::MAX, u128::from);
+            if due_ns >= end_ns || index >= total || peak >= u64::from(plan.clients) {
+                return peak;
+            }
+            index += 1;
+            while watch_ends_ns
+                .peek()
+                .is_some_and(|Reverse(end_ns)| *end_ns <= due_ns)
+            {
+                watch_ends_ns.pop();
+            }
+            peak = peak.max(watch_ends_ns.len() as u64 + 1);
+            let template = source.templates().get(row.template as usize);
+            if let Some(ExchangeKind::Watch { hold }) = template.map(|template| template.kind) {
+                let own_ms = batch.hold_ms.get(row.number).filter(|ms| **ms > 0);
+                let hold = own_ms.map_or(hold, |ms| Duration::from_millis(*ms));
+                watch_ends_ns.push(Reverse(due_ns + hold.as_nanos()));
+            }
+        }
+        if batch.done || batch.count == 0 {
+            break;
+        }
+    }
+    peak
+}
+
+fn next_own_time(source: &mut dyn Source, times_ns: &mut VecDeque<u64>) -> Option<u64> {
+    if times_ns.is_empty() {
+        times_ns.extend(source.schedule(BATCH_SIZE).ok()?);
+    }
+    times_ns.pop_front()
+}

@@ -1,0 +1,133 @@
+//! Loads that need more HTTP/2 streams than the server allows on their connections.
+
+use kperf_tests::{
+    Kperf, Ran, kperf,
+    report::{finding, metric, validate},
+};
+use serde_json::Value;
+
+/// Twelve watches beside GETs.
+const PROFILE: &str = "
+version: 1
+specs:
+- duration: 3
+  rate: 40
+  client: 20
+  requests:
+  - {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-1}}
+  - {shares: 10, plugin: watch, config: {version: v1, resource: configmaps, namespace: ns-0, watchers: 12}}
+";
+const WARNING: &str = "held watches will occupy all HTTP/2 streams";
+
+/// Runs a command against a server that allows ten streams per connection.
+fn run(kperf: &Kperf, arguments: &[&str]) -> Ran {
+    let sim = kperf.sim(&["--max-concurrent-streams=10"]);
+    let common = ["--kubeconfig", sim.kubeconfig(), "--output=json=r.json"];
+    kperf.run(&[arguments, &common].concat())
+}
+
+fn stream_waits(report: &Value) -> u64 {
+    report["phases"][0]["counters"]["stream_waits"]
+        .as_u64()
+        .unwrap()
+}
+
+fn max_stream_wait(report: &Value) -> f64 {
+    metric(&report["phases"][0], "stream_wait_max", &[]).unwrap()
+}
+
+#[test]
+fn wait_behind_watches_is_attributed_to_the_load_generator() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", PROFILE);
+    let ran = run(
+        &kperf,
+        &["run", "p.yaml", "--threshold=response p99 < 500ms"],
+    )
+    .expect(3);
+    ran.says(&[WARNING, "--conns 2"]);
+    assert!(ran.stdout.contains("  stream wait  "), "{}", ran.stdout);
+    assert!(!ran.stdout.contains("add clients"), "{}", ran.stdout);
+    let report = kperf.json("r.json");
+    validate(&report);
+    assert_eq!(report["answer"]["outcome"], "no-answer");
+    assert!(
+        finding(&report, "self-check/stream-wait")
+            .unwrap()
+            .contains("--conns")
+    );
+    // Ten clients hold watches, and the other ten wait until the end.
+    assert!(stream_waits(&report) >= 10);
+    let wait = max_stream_wait(&report);
+    let service = report["overall"]["service_time"]["max_ns"]
+        .as_f64()
+        .unwrap()
+        / 1e9;
+    assert!(wait > 1.0 && service < wait, "{wait} {service}");
+
+    let mut other = report.clone();
+    other["run_id"] = "other".into();
+    kperf.write("other.json", &other.to_string());
+    let _ = kperf
+        .run(&["merge", "r.json", "other.json", "--output=json=m.json"])
+        .expect(3);
+    let merged = kperf.json("m.json");
+    assert_eq!(stream_waits(&merged), 2 * stream_waits(&report));
+    assert!((max_stream_wait(&merged) - wait).abs() < 1e-6);
+    assert!(finding(&merged, "self-check/stream-wait").is_some());
+}
+
+#[test]
+fn enough_connections_cause_no_wait() {
+    let kperf = kperf!();
+    kperf.write("p.yaml", PROFILE);
+    let ran = run(&kperf, &["run", "p.yaml", "--conns=2"]).expect(0);
+    assert!(!ran.stderr.contains(WARNING), "{}", ran.stderr);
+    let report = kperf.json("r.json");
+    assert_eq!((stream_waits(&report), max_stream_wait(&report)), (0, 0.0));
+    assert_eq!(finding(&report, "self-check/stream-wait"), None);
+}
+
+#[test]
+fn warning_depends_on_the_watches_held_at_once() {
+    let kperf = kperf!();
+    for (flags, is_expected) in [
+        ("--plugin=watch --set=watchers=10 --rate=100", false),
+        ("--plugin=watch --set=watchers=11 --rate=100", true),
+        ("--plugin=watch --set=holdSeconds=1 --rate=8", false),
+        ("--plugin=watch --set=holdSeconds=1 --rate=20", true),
+        ("--plugin=watch --set=holdSeconds=1", true),
+        ("--plugin=watch --set=holdSeconds=1 --disable-http2", false),
+        ("--plugin=kubelets --set=nodes=5 --set=startSeconds=1", true),
+        ("--plugin=stale_get --rate=100", false),
+    ] {
+        let arguments = ["run", "--client=30", "--duration=2s"].into_iter();
+        let arguments: Vec<&str> = arguments.chain(flags.split(' ')).collect();
+        let ran = run(&kperf, &arguments).expect(0);
+        assert_eq!(
+            ran.stderr.contains(WARNING),
+            is_expected,
+            "{flags}: {}",
+            ran.stderr
+        );
+    }
+}
+
+/// Ten streams at 200 ms each carry 50 requests per second, whatever the server could do.
+#[test]
+fn search_reports_no_capacity_when_streams_are_the_bottleneck() {
+    let kperf = kperf!();
+    let sim = kperf.sim(&["--max-concurrent-streams=10", "--faults=latency=200ms"]);
+    let search = "search --plugin=stale_get --conns=1 --from=40 --step=2s --precision=100 --timeout=24s --kubeconfig";
+    let search = search
+        .split(' ')
+        .chain([sim.kubeconfig(), "--threshold=response p50 < 500ms"]);
+    let ran = kperf.run(&search.collect::<Vec<_>>()).expect(3);
+    // Beside other tests, this machine's CPU may be the bottleneck first.
+    let causes = ["raise --conns", "this machine"];
+    assert!(
+        causes.iter().any(|cause| ran.stdout.contains(cause)),
+        "{}",
+        ran.stdout
+    );
+}
