@@ -93,9 +93,9 @@ fn validate_rejects_what_a_runner_group_cannot_run() {
     kperf.run(&["validate", "group.yaml"]).expect(0);
 
     kperf.write("group.yaml", &group(1 << 20).to_string());
-    assert_rejected(&kperf, &["validate", "group.yaml"], "KiB");
+    assert_rejected(&kperf, &["validate", "group.yaml"], "group.yaml:1");
     let run = ["rg", "run", "--local", "1", "--sim", "--runnergroup"];
-    assert_rejected(&kperf, &[&run[..], &["group.yaml"]].concat(), "KiB");
+    assert_rejected(&kperf, &[&run[..], &["group.yaml"]].concat(), "921600");
 
     let mut with_owner = group(10);
     with_owner["ownerReference"] = "not-a-reference".into();

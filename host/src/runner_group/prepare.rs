@@ -96,7 +96,9 @@ pub fn prepare(
         .to_yaml(&resolved)
         .context("cannot write the load profile for the runners")
         .or_exit(Exit::Failure)?;
-    Bundle::check_profile(&profile).or_exit(Exit::Usage)?;
+    Bundle::check_profile(&profile)
+        .with_context(|| file.place("loadProfile"))
+        .or_exit(Exit::Usage)?;
     file.profile.files = Some(Files::none());
     let loads = specs(&file.profile, &resolved, plugins)?;
     let access = options.access.clone().unwrap_or_else(|| Access {
