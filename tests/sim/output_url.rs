@@ -99,7 +99,7 @@ fn usage_errors_hide_the_path() {
         format!("{LOAD} --output-set url={url}"),
         format!("{LOAD} --total pushgateway={url}"),
         format!("cleanup --list pushgateway={url}"),
-        format!("bench list_configmaps --sim pushgateway={url}"),
+        format!("bench list_configmaps --sim --total 5 pushgateway={url}"),
     ] {
         let ran = kperf.run(&line.split(' ').collect::<Vec<_>>());
         assert_no_secret(&ran.expect(2));

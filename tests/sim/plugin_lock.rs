@@ -35,7 +35,7 @@ fn rejects_a_changed_plugin_in_every_command() {
             "exporter",
             &["run --sim --plugin quorum_list --total 1 --output ./p.wasm=out"],
         ),
-        ("tool", &["net local --benchmark ./p.wasm"]),
+        ("tool", &["net run --benchmark ./p.wasm"]),
     ] {
         let kperf = kperf!();
         fs::copy(plugin::scripted(kind), kperf.path("p.wasm")).unwrap();

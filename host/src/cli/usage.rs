@@ -67,7 +67,7 @@ pub(super) fn redact_urls(text: &str) -> String {
         let Some((before, rest)) = start.and_then(|start| word.split_at_checked(start)) else {
             return word.to_owned();
         };
-        let url = rest.trim_end_matches(|c: char| c.is_whitespace() || c == '\'');
+        let url = rest.trim_end_matches(|c: char| c.is_whitespace() || matches!(c, '\'' | '`'));
         let after = rest.strip_prefix(url).unwrap_or_default();
         let authority = url.split(['/', '?', '#']).next().unwrap_or_default();
         let host = authority.rsplit('@').next().unwrap_or_default();
