@@ -35,7 +35,7 @@ fn held_watches_end_with_the_duration() {
 #[test]
 fn signal_ends_the_wait_for_requests_in_flight() {
     let kperf = kperf!();
-    let flags = "--rate=2 --client=4 --duration=1s --deadline=1h --sim-faults=latency=1h";
+    let flags = "--rate=2 --client=4 --duration=1s --deadline=1h --sim-faults=latency=3600s";
     let mut load = kperf.start(&arguments(flags));
     load.until_line("an interval after the end", |line| line.contains(" 3s "));
     signal(load.id(), "TERM");

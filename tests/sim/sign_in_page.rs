@@ -83,7 +83,7 @@ fn load_fails_with_its_own_error_class() {
             .contains("text/html")
     );
     // kperf's format has a fixed set of error types.
-    let result = kperf.json("k.json");
+    let result = &kperf.json("k.json")["aggregated"];
     assert_eq!(
         result["errorStats"],
         json!({"unknown/content-type/text/html": 5})

@@ -101,7 +101,7 @@ fn warning_depends_on_the_watches_held_at_once() {
         ("--plugin=kubelets --set=nodes=5 --set=startSeconds=1", true),
         ("--plugin=stale_get --rate=100", false),
     ] {
-        let arguments = ["run", "--client=30", "--duration=2s"].into_iter();
+        let arguments = ["run", "--conns=1", "--client=30", "--duration=2s"].into_iter();
         let arguments: Vec<&str> = arguments.chain(flags.split(' ')).collect();
         let ran = run(&kperf, &arguments).expect(0);
         assert_eq!(

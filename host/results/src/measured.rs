@@ -4,7 +4,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use kperf_load::{
     content_type,
-    histogram::{Bucket, TimeHistogram},
+    histogram::TimeHistogram,
     measure::{Level, Severity, Verdict},
     result::{Counters, Ended, Interval, PhaseResult, Samples, Series, counter},
 };
@@ -423,22 +423,26 @@ fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
     }
     // A benchmark's bulks have no shards, and do not use the connections of loads.
     if !result.shards.is_empty() {
-        metrics.extend(stream_wait_metrics(result.streams().waits, sent));
+        metrics.extend(stream_wait_metrics(&result.streams().waits, sent));
     }
     metrics
 }
 
 /// Percentiles over all requests, as for latencies: a request that found a free stream counts as zero.
-fn stream_wait_metrics(mut waits: TimeHistogram, sent: u64) -> [Metric; 3] {
-    let without_wait = sent.saturating_sub(waits.len());
-    waits.add(&TimeHistogram::from_counts([(Bucket::of(0), without_wait)]));
+fn stream_wait_metrics(waits: &TimeHistogram, sent: u64) -> [Metric; 3] {
     [
         ("stream_wait_p50", 0.5),
         ("stream_wait_p99", 0.99),
         ("stream_wait_max", 1.0),
     ]
     .map(|(name, q)| {
-        let ns = waits.quantile(q).unwrap_or_default();
+        let slower = (1.0 - q) * sent as f64;
+        let q_of_waits = 1.0 - slower / waits.len() as f64;
+        let ns = if q_of_waits > 0.0 {
+            waits.quantile(q_of_waits).unwrap_or_default()
+        } else {
+            0
+        };
         Metric::new(name, ns as f64 / 1e9, "seconds")
     })
 }

@@ -41,3 +41,17 @@ fn only_refusals_of_everything_are_a_finding() {
     assert_eq!(refused(0, &[("http/404", 20)]), None);
     assert_eq!(refused(0, &[]), None);
 }
+
+#[test]
+fn stream_wait_percentiles_include_requests_that_did_not_wait() {
+    for (waited, expected) in [
+        (0, [0, 0, 0]),
+        (5, [0, 0, 2]),
+        (20, [0, 2, 2]),
+        (600, [2, 2, 2]),
+    ] {
+        let waits = std::iter::repeat_n(2_000_000_000, waited).collect();
+        let seconds = stream_wait_metrics(&waits, 1000).map(|metric| metric.value.round() as u64);
+        assert_eq!(seconds, expected, "{waited}");
+    }
+}
