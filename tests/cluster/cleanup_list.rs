@@ -29,6 +29,16 @@ fn names_the_resources_that_it_may_not_list() {
     });
     create(&format!("{rbac}/clusterrolebindings"), binding);
 
+    let spec = json!({"priorityLevelConfiguration": {"name": "global-default"}});
+    create(
+        "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
+        json!({"metadata": metadata("hidden"), "spec": spec}),
+    );
+    create(
+        "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+        json!({"metadata": metadata("hidden")}),
+    );
+
     let kperf = kperf!();
     let text = std::fs::read_to_string(admin(&plane)).unwrap();
     let mut config: serde_json::Value = serde_json::from_str(&text).unwrap();
@@ -51,5 +61,8 @@ fn names_the_resources_that_it_may_not_list() {
 
     let listed = list(&admin(&plane)).expect(0);
     assert_eq!(listed.stdout.lines().count(), 2, "{}", listed.stdout);
+    let hidden = "\tobjects/clusterroles.rbac.authorization.k8s.io=1,objects/flowschemas.flowcontrol.apiserver.k8s.io=1,\
+                  objects/validatingwebhookconfigurations.admissionregistration.k8s.io=1\n";
+    assert!(listed.stdout.contains(hidden), "{}", listed.stdout);
     assert!(!listed.stderr.contains("incomplete"), "{}", listed.stderr);
 }

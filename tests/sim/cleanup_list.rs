@@ -70,16 +70,6 @@ fn lists_runs_without_a_namespace() {
             "clusterroles.rbac.authorization.k8s.io",
         ),
         (
-            "/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas",
-            "FlowSchema",
-            "flowschemas.flowcontrol.apiserver.k8s.io",
-        ),
-        (
-            "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
-            "ValidatingWebhookConfiguration",
-            "validatingwebhookconfigurations.admissionregistration.k8s.io",
-        ),
-        (
             "/apis/example.com/v1/namespaces/default/widgets",
             "Widget",
             "widgets.example.com",
