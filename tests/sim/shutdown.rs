@@ -132,6 +132,43 @@ fn files_are_written_before_a_hanging_http_output() {
 }
 
 #[test]
+fn sigterm_cancels_intervals_to_a_hanging_http_output() {
+    let kperf = kperf!();
+    let server = HangingServer::after(0);
+    let words = format!(
+        "run --plugin stale_get --sim --rate 10 --duration 5m --output json=r.json --output pushgateway={} \
+         --output-set pushgateway.perInterval=true",
+        server.url
+    );
+    let mut run = kperf.start(&words.split_whitespace().collect::<Vec<_>>());
+    server.wait_until_hanging(&mut run);
+    signal(run.id(), "TERM");
+    run.end()
+        .expect(130)
+        .says(&["after the run was interrupted"]);
+    assert_eq!(kperf.json("r.json")["answer"]["outcome"], "interrupted");
+}
+
+#[test]
+fn output_behind_a_descriptor_gets_only_the_final_report() {
+    let kperf = kperf!();
+    let server = HangingServer::after(usize::MAX);
+    kperf.write(
+        "queries.yaml",
+        "settle: 0s\nqueries: [{name: one, expr: up}]\n",
+    );
+    let words = format!(
+        "run --plugin stale_get --sim --total 5 --prometheus {} --queries queries.yaml --output json=/dev/stdout",
+        server.url
+    );
+    let mut command = kperf.command(&words.split(' ').collect::<Vec<_>>());
+    command.stdout(std::fs::File::create(kperf.path("r.json")).unwrap());
+    let output = command.output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+    assert_eq!(kperf.json("r.json")["answer"]["outcome"], "measured");
+}
+
+#[test]
 fn sigkill_ends_the_command_of_an_incident_and_its_children() {
     let kperf = kperf!();
     let reads = json!({"name": "reads", "rate": 5, "requests": [

@@ -26,6 +26,9 @@ use crate::{
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long all deliveries to URLs may go on after a signal.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
+/// How long intervals may take to reach a URL after a signal. The files wait meanwhile.
+const INTERVALS_GRACE: Duration = Duration::from_secs(2);
+const CANCELLED: &str = "no response in time after the run was interrupted";
 
 /// One `--output`: an exporter, its configuration and where it writes.
 #[derive(Clone)]
@@ -44,7 +47,8 @@ impl ExportTarget {
         let Destination::File(path) = &self.destination else {
             return false;
         };
-        self.is_bundled && (path.is_file() || !path.exists())
+        // Replacing the file behind a link such as `/dev/stdout` would leave the descriptor with a deleted file.
+        self.is_bundled && path.symlink_metadata().map_or(true, |file| file.is_file())
     }
 
     pub fn check(&self) -> Result<(), Failed> {
@@ -238,6 +242,8 @@ struct Open {
     sinks: Arc<ExporterSink>,
     writes_whole_report: bool,
     is_remote: bool,
+    /// True after a call was cancelled, which leaves the exporter's instance unusable.
+    is_cancelled: bool,
     failure: Option<String>,
 }
 
@@ -276,6 +282,7 @@ impl Open {
         Ok(Self {
             writes_whole_report: output.plugin.info().name == "json",
             is_remote,
+            is_cancelled: false,
             name: output.name,
             exporter,
             sinks,
@@ -283,8 +290,25 @@ impl Open {
         })
     }
 
+    async fn send_intervals(&mut self, batch: &[report::Interval]) {
+        if self.failure.is_some() || self.is_cancelled {
+            return;
+        }
+        let sent = self.exporter.intervals(batch);
+        let sent = if self.is_remote {
+            shutdown::with_grace(INTERVALS_GRACE, sent).await
+        } else {
+            Some(sent.await)
+        };
+        self.is_cancelled = sent.is_none();
+        self.failure = sent.and_then(Result::err).map(|error| error.to_string());
+    }
+
     /// Hands over the report. The error has all failures of this output during the run.
     async fn finish(mut self, reports: &Arc<Reports>) -> Result<(), String> {
+        if self.is_cancelled {
+            return Err(CANCELLED.to_owned());
+        }
         let finished = self.exporter.finish(reports).await;
         let last = finished.err().map(|error| error.to_string());
         let refused = self.sinks.refused().map(str::to_owned);
@@ -323,9 +347,8 @@ async fn serve(
             next = inbox.try_recv().ok();
         }
         if !batch.is_empty() {
-            for output in open.iter_mut().filter(|output| output.failure.is_none()) {
-                let sent = output.exporter.intervals(&batch).await;
-                output.failure = sent.err().map(|error| error.to_string());
+            for output in &mut open {
+                output.send_intervals(&batch).await;
             }
         }
         batch.into_iter().for_each(|interval| all.push(interval));
@@ -382,9 +405,7 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
         let (name, writes_whole_report) = (output.name.clone(), output.writes_whole_report);
         let finished = if output.is_remote {
             let finished = shutdown::with_grace(grace, output.finish(&reports)).await;
-            finished.unwrap_or_else(|| {
-                Err("no response in time after the run was interrupted".to_owned())
-            })
+            finished.unwrap_or_else(|| Err(CANCELLED.to_owned()))
         } else {
             output.finish(&reports).await
         };

@@ -84,15 +84,15 @@ pub fn run_load_with(
     // The first scrape overlaps with connecting, and is over before the first phase.
     let mut observer = Observer::begin(&target.server, target.in_process_server(), run.job.server);
     let mut load = connect(&run, specs, &gate, stop)?;
+    if let Some(observer) = &mut observer {
+        observer.ready();
+    }
+    drop(setup);
     if let Some(warm_up) = specs.first().and_then(|spec| spec.warm_up) {
         live.say(&format!("warming up for {} s", warm_up.as_secs()));
         load.warm_up(specs, stop);
     }
     let connected = Instant::now();
-    if let Some(observer) = &mut observer {
-        observer.ready();
-    }
-    drop(setup);
     let agreed = ready.as_mut().map(|ready| ready()).transpose()?;
     if agreed.is_some() && connected.elapsed() > STALE {
         load = connect(&run, specs, &gate, stop)?;
