@@ -41,6 +41,7 @@ fn invalid_incident_is_rejected_before_any_write() {
     let sim = kperf.sim(&["--audit-log", "audit.log"]);
     let misspelt = json!([{"shares": 1, "quorumLst": {"version": "v1", "resource": "pods"}}]);
     let bad_config = json!([{"shares": 1, "quorumGet": {"version": "v1", "resource": "pods"}}]);
+    let bad_webhook = json!({"name": "a", "webhook": {"delay": "1s", "resources": ["pods"], "address": "host:99999"}});
     for (pointer, value, expected) in [
         ("/happens/0/requests", misspelt.clone(), "quorumLst"),
         ("/quiet/0/requests", misspelt, "quorumLst"),
@@ -53,6 +54,7 @@ fn invalid_incident_is_rejected_before_any_write() {
         ("/objects/0/manifest/kind", json!(""), "objects[0].manifest"),
         ("/objects/0/manifest/metadata/name", json!("c"), "$index"),
         ("/happens/0", json!({"name": "a", "command": []}), "command"),
+        ("/happens/0", bad_webhook, "webhook.address"),
     ] {
         write_incident(&kperf, pointer, value);
         assert_rejected(&kperf, &["validate", "incident.yaml"], expected);
@@ -74,6 +76,8 @@ fn run_checks_commands_and_kinds_before_any_write() {
     assert_run_rejected(&kperf, &sim, "--allow ./restart");
     let allowed = ["run", "incident.yaml", "--sim", "--allow", "./restart"];
     assert_rejected(&kperf, &allowed, "not found");
+    let dry_run = [&allowed[..], &["--dry-run"]].concat();
+    assert_rejected(&kperf, &dry_run, "not found");
 
     write_incident(&kperf, "/objects/0/manifest/kind", json!("ConfigMapp"));
     assert_run_rejected(&kperf, &sim, "ConfigMapp");

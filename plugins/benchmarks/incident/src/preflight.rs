@@ -1,5 +1,7 @@
 //! Validates an incident before anything is created. A run, a dry run and `validate` all pass through here.
 
+use std::net::Ipv6Addr;
+
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{
@@ -39,11 +41,15 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
             What::Command(command) => {
                 let key = format!("{key}.command");
                 match run::validate_command(command, false) {
-                    Err(failure) if matches!(&*failure.code, "denied" | "not-found") => {
+                    Err(failure) if failure.code == "denied" => {
                         reject_or_warn(key, failure.message)?;
                     }
                     result => result.map_err(in_key(&key))?,
                 }
+            }
+            What::Webhook(slow) if !is_host_and_port(&slow.address) => {
+                let key = format!("{key}.webhook.address");
+                return Err(Failure::invalid_config(key, "must be HOST or HOST:PORT"));
             }
             What::Webhook(_) => {}
         }
@@ -55,17 +61,36 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         }
         result => result?,
     }
-    // A dry run may have asked a simulator, which has no custom resources.
-    if is_dry_run {
-        return Ok(());
+    // A dry run may be against the simulator, which lacks the custom resources of the real cluster.
+    match unknown_kind(incident) {
+        Some((key, message)) => reject_or_warn(key, message),
+        None => Ok(()),
     }
-    check_kinds(incident)
 }
 
-/// Turns the host's `invalid` into an error in the file, at `key`.
+/// An empty address selects the default.
+fn is_host_and_port(address: &str) -> bool {
+    let host = match address.rsplit_once(':') {
+        Some((host, port)) if !address.ends_with(']') => {
+            if host.is_empty() || port.parse::<u16>().is_err() {
+                return false;
+            }
+            host
+        }
+        _ => address,
+    };
+    match host.strip_prefix('[').and_then(|ip| ip.strip_suffix(']')) {
+        Some(ip) => ip.parse::<Ipv6Addr>().is_ok(),
+        None => host
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_')),
+    }
+}
+
+/// Turns the host's rejection into an error in the file, at `key`.
 fn in_key(key: &str) -> impl Fn(Failure) -> Failure {
     move |failure| match &*failure.code {
-        "invalid" => Failure::invalid_config(key, failure.message),
+        "invalid" | "not-found" => Failure::invalid_config(key, failure.message),
         _ => failure,
     }
 }
@@ -78,8 +103,8 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
     Ok(())
 }
 
-/// Rejects kinds that neither the server has nor the file defines.
-fn check_kinds(incident: &Incident) -> Result<(), Failure> {
+/// The key and the error of the first kind that neither the server has nor the file defines.
+fn unknown_kind(incident: &Incident) -> Option<(String, String)> {
     let before = incident.objects.iter().enumerate();
     let before = before.map(|(at, objects)| (format!("objects[{at}]"), objects));
     let during = incident.happens.iter().enumerate();
@@ -103,9 +128,8 @@ fn check_kinds(incident: &Incident) -> Result<(), Failure> {
             && let Err(failure) = scene::probe_kind(&objects.manifest)
             && failure.code == "no-such-kind"
         {
-            let key = format!("{key}.manifest");
-            return Err(Failure::invalid_config(key, failure.message));
+            return Some((format!("{key}.manifest"), failure.message));
         }
     }
-    Ok(())
+    None
 }

@@ -27,7 +27,7 @@ pub(crate) struct Slow {
     pub(crate) converts: Option<String>,
     /// Where API servers reach this machine; empty = the address from which this machine reaches them.
     #[serde(default)]
-    address: String,
+    pub(crate) address: String,
 }
 
 /// A webhook that API servers call.
