@@ -144,3 +144,45 @@ fn every_query_of_the_dashboard_has_an_answer() {
         }
     }
 }
+
+/// Prometheus 2 stores `le="1"` and Prometheus 3 `le="1.0"`. After an upgrade, the dashboard's range has both series.
+#[test]
+fn quantiles_count_a_bucket_with_two_spellings_once() {
+    if skip_without(&["promtool"]) {
+        return;
+    }
+    let dashboard = repository().join("examples/dashboard/kperf-host.json");
+    let dashboard: Value = serde_json::from_str(&fs::read_to_string(dashboard).unwrap()).unwrap();
+    let panels = dashboard["panels"].as_array().unwrap().iter();
+    let targets = panels
+        .filter_map(|panel| panel["targets"].as_array())
+        .flatten();
+    let mut queries = targets.filter_map(|target| target["expr"].as_str());
+    let median = queries
+        .find(|query| query.starts_with("histogram_quantile(0.5") && query.contains("$__range"));
+    let median = median
+        .unwrap()
+        .replace("$job", "j")
+        .replace("$run", ".*")
+        .replace("$__range", "30m");
+    let tests = [&["1"][..], &["1.0"], &["1", "1.0"]].map(|spellings| {
+        let buckets = spellings.iter().map(|le| (*le, "25")).chain([("2.5", "75"), ("+Inf", "100")]);
+        let series = buckets.map(|(le, count)| {
+            let series = format!("kperf_response_time_seconds_bucket{{job=\"j\",le=\"{le}\"}}");
+            serde_json::json!({"series": series, "values": count})
+        });
+        serde_json::json!({"interval": "1m", "input_series": series.collect::<Vec<_>>(),
+            "promql_expr_test": [{"expr": median, "eval_time": "1m", "exp_samples": [{"labels": "{}", "value": 1.75}]}]})
+    });
+    let kperf = kperf!();
+    let file = kperf.write(
+        "test.yaml",
+        &serde_json::json!({"tests": tests}).to_string(),
+    );
+    let output = Command::new("promtool")
+        .args(["test", "rules"])
+        .arg(file)
+        .output()
+        .unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

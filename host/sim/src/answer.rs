@@ -36,6 +36,11 @@ impl Answer {
         Self::new(code, TEXT, Body::Whole(text.into()))
     }
 
+    /// A response without a body and without a `Content-Type`.
+    pub(crate) fn empty(code: StatusCode) -> Self {
+        Self::new(code, "", Body::Whole(Bytes::new()))
+    }
+
     pub(crate) fn json(value: &Value) -> Self {
         Self::value(StatusCode::OK, value, &Accept::default())
     }

@@ -232,7 +232,9 @@ fn respond(answer: Answer) -> Response<Body> {
         headers.insert("audit-id", id);
     }
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, private"));
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.content_type));
+    if !answer.content_type.is_empty() {
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(answer.content_type));
+    }
     if answer.code == StatusCode::NOT_FOUND && answer.content_type == crate::answer::TEXT {
         let nosniff = HeaderValue::from_static("nosniff");
         headers.insert("x-content-type-options", nosniff);

@@ -105,7 +105,7 @@ pub(super) fn run(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer, S
             change_volumes(spec, &options, call.subresource == "addvolume")
         })?,
     }
-    Ok(Answer::text(StatusCode::ACCEPTED, Bytes::new()))
+    Ok(Answer::empty(StatusCode::ACCEPTED))
 }
 
 fn find(call: &Call<'_>, of: &Arc<Resource>) -> Option<Arc<Object>> {

@@ -1,0 +1,56 @@
+//! A `kubevirt` job waits only for conditions that its VMs can still reach.
+
+use kperf_tests::{kperf, report::finding};
+use serde_json::{Value, json};
+
+/// Creates two VMs and applies the operations in one job. Returns the report.
+fn operate(strategy: &str, mut job: Value, operations: &[&str], exit_code: i32) -> Value {
+    let kperf = kperf!();
+    let machine = json!({"apiVersion": "kubevirt.io/v1", "kind": "VirtualMachine", "metadata": {"name": "vm-{{.Replica}}"},
+        "spec": {"runStrategy": strategy, "template": {"spec": {"domain": {"devices": {}}}}}});
+    kperf.write("vm.yml", &machine.to_string());
+    let create = json!({"name": "create", "namespace": "n", "waitWhenFinished": strategy == "Always",
+        "objects": [{"objectTemplate": "vm.yml", "replicas": 2}]});
+    let entry = |operation| json!({"kubeVirtOp": operation, "labelSelector": {"kube-burner.io/job": "create"}});
+    job["objects"] = operations.iter().map(entry).collect();
+    job["name"] = json!("operate");
+    job["jobType"] = json!("kubevirt");
+    job["maxWaitTimeout"] = json!("30s");
+    kperf.write("config.yml", &json!({"jobs": [create, job]}).to_string());
+    kperf
+        .run(&["run", "config.yml", "--sim", "--output", "json=r.json"])
+        .expect(exit_code);
+    kperf.json("r.json")
+}
+
+#[test]
+fn pause_then_unpause_finishes() {
+    for job in [
+        json!({}),
+        json!({"objectWait": true}),
+        json!({"executionMode": "parallel"}),
+        json!({"jobIterations": 2}),
+    ] {
+        operate("Always", job, &["pause", "unpause"], 0);
+    }
+}
+
+#[test]
+fn every_run_state_operation_finishes() {
+    let operations = [
+        "start", "restart", "pause", "unpause", "stop", "start", "pause", "stop",
+    ];
+    for strategy in ["Halted", "Manual"] {
+        operate(strategy, json!({"objectWait": true}), &operations, 0);
+    }
+}
+
+/// The simulator has no migrations, and a halted VM cannot be paused.
+#[test]
+fn failed_operations_are_not_awaited() {
+    for (strategy, operation) in [("Always", "migrate"), ("Halted", "pause")] {
+        let report = operate(strategy, json!({}), &[operation], 3);
+        assert!(finding(&report, "operation-failed").is_some());
+        assert_eq!(finding(&report, "wait-timeout"), None);
+    }
+}

@@ -1,0 +1,212 @@
+//! Benchmarks retry transient errors, as kube-burner's `createRequest` and ClusterLoader2's `RetryFunction` do.
+
+use std::{
+    io::{self, Write as _},
+    net::TcpStream,
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+};
+
+use kperf_sim::{Sim, SimConfig};
+use kperf_tests::{Kperf, eventually, kperf, report::metric, signal};
+use serde_json::{Value, json};
+
+use super::http_mock::{Action, serve};
+
+const RUN: [&str; 7] = [
+    "run",
+    "config.yml",
+    "--kubeconfig",
+    "proxy.kubeconfig",
+    "--keep",
+    "--output",
+    "json=r.json",
+];
+const NO_ACCOUNT: &str = r#"{"reason": "Forbidden", "message": "pods \"p\" is forbidden: error looking up service account n-0/default: serviceaccount \"default\" not found"}"#;
+const QUOTA_CONFLICT: &str =
+    r#"{"reason": "Conflict", "details": {"name": "team", "kind": "resourcequotas"}}"#;
+/// In place of a response body: the server applies the request, and the response is an error nevertheless.
+const APPLIED: &str = "applied";
+
+/// A simulator behind a proxy that fails some requests.
+struct Case {
+    kperf: Kperf,
+    sim: Sim,
+    matched: Arc<AtomicU32>,
+}
+
+impl Case {
+    /// Fails the first `count` requests with this method whose path contains `part`.
+    fn new(
+        (method, part): (&'static str, &'static str),
+        count: u32,
+        status: u16,
+        body: &'static str,
+    ) -> Self {
+        let kperf = kperf!();
+        let config = SimConfig {
+            tls: false,
+            open: true,
+            ..SimConfig::default()
+        };
+        let sim = Sim::start(config).unwrap();
+        let address = sim.address().to_string();
+        let matched = Arc::new(AtomicU32::new(0));
+        let counter = Arc::clone(&matched);
+        let proxy = serve(move |request| {
+            let matches = request.line.starts_with(method) && request.line.contains(part);
+            if !matches || counter.fetch_add(1, Ordering::SeqCst) >= count {
+                Action::Forward(address.clone())
+            } else if body == APPLIED {
+                Action::ForwardAndFail(address.clone(), status)
+            } else {
+                Action::Respond(status, body.to_owned())
+            }
+        });
+        kperf.write(
+            "proxy.kubeconfig",
+            &sim.kubeconfig().replace(&sim.url(), &proxy),
+        );
+        let case = Self {
+            kperf,
+            sim,
+            matched,
+        };
+        case.write_pod("name: 'p-{{.Replica}}'");
+        case.write_jobs(&[]);
+        case
+    }
+
+    fn write_pod(&self, name: &str) {
+        let pod = format!(
+            "apiVersion: v1\nkind: Pod\nmetadata: {{{name}}}\nspec: {{containers: [{{name: c, image: i}}]}}\n"
+        );
+        self.kperf.write("pod.yml", &pod);
+    }
+
+    /// A kube-burner job that creates three pods, and then `more`.
+    fn write_jobs(&self, more: &[Value]) {
+        let create = json!({"name": "fill", "namespace": "n", "qps": 50, "burst": 50, "preLoadImages": false,
+            "maxWaitTimeout": "1m", "objects": [{"objectTemplate": "pod.yml", "replicas": 3}]});
+        let jobs = [&[create], more].concat();
+        self.kperf
+            .write("config.yml", &json!({"jobs": jobs}).to_string());
+    }
+
+    /// Number of pods that the run has created and not deleted.
+    fn pods(&self) -> usize {
+        let mut stream = TcpStream::connect(self.sim.address()).unwrap();
+        stream
+            .write_all(b"GET /api/v1/pods?labelSelector=kperf-host.io/run HTTP/1.0\r\n\r\n")
+            .unwrap();
+        let response = io::read_to_string(stream).unwrap();
+        let list: Value = serde_json::from_str(response.split_once("\r\n\r\n").unwrap().1).unwrap();
+        list["items"].as_array().unwrap().len()
+    }
+
+    fn retries(&self, class: &str) -> Option<f64> {
+        metric(
+            &self.kperf.json("r.json"),
+            "api_retries",
+            &[("class", class)],
+        )
+    }
+}
+
+#[test]
+fn retries_creates_after_transient_errors() {
+    for (status, body) in [
+        (403, NO_ACCOUNT),
+        (403, "{}"),
+        (409, QUOTA_CONFLICT),
+        (401, "{}"),
+        (500, "{}"),
+        (503, "{}"),
+        (500, APPLIED),
+    ] {
+        let case = Case::new(("POST", "/pods"), 2, status, body);
+        let ran = case.kperf.run(&RUN).expect(0);
+        assert_eq!(case.pods(), 3, "{status} {body}");
+        assert_eq!(
+            case.retries(&format!("http/{status}")),
+            Some(2.0),
+            "{status} {body}"
+        );
+        let summary = format!("2 retries of API requests: 2 x http/{status}");
+        assert!(ran.stdout.contains(&summary), "{}", ran.stdout);
+    }
+}
+
+#[test]
+fn retries_creates_with_generated_names() {
+    let case = Case::new(("POST", "/pods"), 1, 500, "{}");
+    case.write_pod("generateName: p-");
+    case.kperf.run(&RUN).expect(0);
+    assert_eq!((case.pods(), case.retries("http/500")), (3, Some(1.0)));
+}
+
+#[test]
+fn retries_namespaces_lists_patches_and_deletes() {
+    let selector = json!({"kube-burner.io/job": "fill"});
+    let patch = json!({"name": "patch", "jobType": "patch", "qps": 50, "burst": 50, "objects": [{"kind": "Pod",
+        "labelSelector": selector, "objectTemplate": "patch.yml", "patchType": "application/merge-patch+json"}]});
+    let delete = json!({"name": "delete", "jobType": "delete", "qps": 50, "burst": 50,
+        "objects": [{"kind": "Pod", "labelSelector": selector}]});
+    for (request, body, class) in [
+        (("POST", "/namespaces"), APPLIED, "http/500"),
+        (("GET", "/pods"), "{}", "list-watch"),
+        (("PATCH", "/pods/"), "{}", "http/500"),
+        (("DELETE", "/pods/"), APPLIED, "http/500"),
+    ] {
+        let case = Case::new(request, 1, 500, body);
+        case.kperf
+            .write("patch.yml", "metadata: {annotations: {a: b}}");
+        case.write_jobs(&[patch.clone(), delete.clone()]);
+        let ran = case.kperf.run(&RUN).expect(0);
+        assert!(!ran.stdout.contains("is there already"), "{}", ran.stdout);
+        assert_eq!(
+            (case.pods(), case.retries(class)),
+            (0, Some(1.0)),
+            "{request:?}"
+        );
+    }
+}
+
+#[test]
+fn clusterloader2_retries_quota_conflicts() {
+    let case = Case::new(("POST", "/pods"), 1, 409, QUOTA_CONFLICT);
+    case.write_pod("name: '{{.Name}}'");
+    let phase = json!({"namespaceRange": {"min": 1, "max": 1}, "replicasPerNamespace": 3, "tuningSet": "q",
+        "objectBundle": [{"basename": "p", "objectTemplatePath": "pod.yml"}]});
+    let config = json!({"name": "t", "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}], "steps": [{"phases": [phase]}]});
+    case.kperf.write("config.yml", &config.to_string());
+    case.kperf.run(&RUN).expect(0);
+    assert_eq!((case.pods(), case.retries("http/409")), (3, Some(1.0)));
+}
+
+#[test]
+fn permanent_errors_fail_the_run() {
+    for (status, attempts) in [(422, 3), (409, 3), (403, 21)] {
+        let case = Case::new(("POST", "/pods"), u32::MAX, status, "{}");
+        case.kperf.run(&RUN).expect(3);
+        let sent = case.matched.load(Ordering::SeqCst);
+        assert!((3..=attempts).contains(&sent), "{status}: {sent}");
+    }
+}
+
+#[test]
+fn signal_interrupts_retries() {
+    let case = Case::new(("POST", "/pods"), u32::MAX, 500, "{}");
+    let mut program = case.kperf.start(&RUN);
+    eventually("a retry", || match case.matched.load(Ordering::SeqCst) {
+        sent @ 0..=3 => Err(format!("{sent} requests")),
+        _ => Ok(()),
+    });
+    signal(program.id(), "TERM");
+    let _ = program.end();
+    assert_eq!(case.kperf.json("r.json")["ended"], "interrupted");
+    // All attempts of three pods would be 36 retries.
+    assert!((1.0..36.0).contains(&case.retries("http/500").unwrap()));
+}
