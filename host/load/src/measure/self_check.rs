@@ -112,7 +112,7 @@ pub fn self_check(result: &PhaseResult, plan: &PhasePlan, tick: Duration) -> Ver
     let lateness = Lateness::new(result, tick);
     check_cpu(result, plan, tick, lateness.as_ref(), &mut findings);
     findings.extend(lateness.and_then(|lateness| lateness.finding()));
-    let stream_wait = streams::check(result);
+    let stream_wait = streams::check(result, plan);
     // More clients would only wait for the same streams.
     let lacks_streams = stream_wait
         .as_ref()

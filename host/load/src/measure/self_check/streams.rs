@@ -1,24 +1,33 @@
 //! Evaluates the time that requests waited for an HTTP/2 stream.
 //!
-//! A server that stalls also fills the streams, but then no request waits much longer than the server takes. A longer wait,
-//! or a wait behind held watches, is caused by the number of connections, which makes the load generator the bottleneck.
+//! A stalled or overloaded server also fills the streams, and must not be excused by that. The load generator is the
+//! bottleneck only if held watches occupy the streams, or if an open loop queues for them while the server keeps its speed.
 
 use std::time::Duration;
 
 use super::{Finding, Severity, count, limit, ratio};
-use crate::result::{PhaseResult, counter};
+use crate::{
+    plan::{Pace, PhasePlan},
+    result::{PhaseResult, counter},
+};
 
 /// A wait of more than this multiple of the longest service time is not explained by a slow server.
 const MAX_WAIT_PER_SERVICE_TIME: u32 = 2;
 
-pub(super) fn check(result: &PhaseResult) -> Option<Finding> {
+/// Requests queue in an overloaded server, so its median service time exceeds this multiple of the minimum.
+const MAX_MEDIAN_PER_MIN_SERVICE_TIME: u64 = 2;
+
+pub(super) fn check(result: &PhaseResult, plan: &PhasePlan) -> Option<Finding> {
     let usage = result.streams();
     let median = Duration::from_nanos(usage.waits.quantile(0.5)?);
     let max = Duration::from_nanos(usage.waits.max());
     let share = ratio(usage.waits.len(), count(result, counter::SENT));
     let is_common = share >= limit::WAITED_FEW && median >= limit::LATE;
     let is_long = max >= limit::WAIT_NOTED;
-    let is_unexplained = max > usage.max_service_time * MAX_WAIT_PER_SERVICE_TIME;
+    let is_open_loop = plan.pace != Pace::Closed || result.is_replay;
+    let is_unexplained = is_open_loop
+        && max > usage.max_service_time * MAX_WAIT_PER_SERVICE_TIME
+        && has_flat_service_time(result);
     let severity = if is_long && (usage.is_exhausted_by_watches || is_common && is_unexplained) {
         Severity::Error
     } else if is_common {
@@ -42,5 +51,13 @@ pub(super) fn check(result: &PhaseResult) -> Option<Finding> {
             usage.waits.len(),
             count(result, counter::SENT),
         ),
+    })
+}
+
+fn has_flat_service_time(result: &PhaseResult) -> bool {
+    result.series.iter().all(|series| {
+        let times = &series.service_time;
+        let bound = times.min().saturating_mul(MAX_MEDIAN_PER_MIN_SERVICE_TIME);
+        times.quantile(0.5).is_none_or(|median| median <= bound)
     })
 }

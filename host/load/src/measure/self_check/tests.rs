@@ -232,3 +232,23 @@ fn stream_wait_replaces_advice_to_add_clients() {
         assert!(!finding.message.contains("add clients"), "{finding:?}");
     }
 }
+
+#[test]
+fn stream_wait_excuses_neither_an_overloaded_server_nor_a_closed_loop() {
+    for (pace, min_ms, expected) in [
+        (OPEN, 40, Level::Invalid),
+        (OPEN, 2, Level::Suspect),
+        (Pace::Closed, 40, Level::Suspect),
+    ] {
+        let mut result = with_stream_waits(500, 2000, 50, false);
+        result.series[0].service_time = [min_ms, 50, 50]
+            .map(|ms| ms * 1_000_000)
+            .into_iter()
+            .collect();
+        assert_eq!(
+            self_check(&result, &plan(pace)).level,
+            expected,
+            "{pace:?} {min_ms}"
+        );
+    }
+}
