@@ -46,7 +46,7 @@ struct Config {
     #[schemars(range(max = 100))]
     objects: u32,
     /// Send the requests of each node in its own name, with the rights and the priority that nodes have. Needs
-    /// `--grant impersonate:users`, and the right to impersonate them. Nodes and leases are still created as your user.
+    /// `--grant impersonate:users`, and the right to impersonate them.
     #[serde(default)]
     impersonate: bool,
 }
@@ -68,11 +68,10 @@ const AHEAD_NS: u64 = 11 * SECOND_NS;
 const HOLD: Duration = Duration::from_secs(24 * 3600);
 /// The host takes no more templates.
 const MOST_TEMPLATES: usize = 10_000;
-/// One template is shared by all users.
-const MAX_USERS: usize = (MOST_TEMPLATES - 1) / NodeTemplates::COUNT;
 
 /// Templates of the requests of a node, or of all nodes.
 struct NodeTemplates {
+    post: TemplateId,
     put: TemplateId,
     patch: TemplateId,
     watch: TemplateId,
@@ -88,8 +87,6 @@ struct Node {
 
 struct Kubelets {
     objects: Objects,
-    /// Never impersonates: the `NodeRestriction` admission plugin forbids a node to set its own exclusion labels.
-    post: TemplateId,
     /// With `impersonate` each node has its own templates; otherwise all share the first.
     by_user: Vec<NodeTemplates>,
     nodes: Vec<Node>,
@@ -105,30 +102,7 @@ struct Kubelets {
     now_ns: u64,
 }
 
-/// Values are captured from JSON, whatever format the load asks for.
-fn write(series: &str, method: &str, content_type: &str) -> Template {
-    Template::new(series, method, "")
-        .header("accept", "application/json")
-        .header("content-type", content_type)
-        .capture("/metadata/resourceVersion")
-}
-
-/// Warns about the effects on a cluster that no field of a node can prevent.
-fn warn_about_side_effects(nodes: u32) {
-    kperf_sdk::warn!(
-        "if the cluster allocates pod CIDRs, each simulated node ({nodes} in total) uses one until it is deleted; real nodes that \
-         join after the range is exhausted get no pod network"
-    );
-    kperf_sdk::warn!(
-        "DaemonSets that tolerate every taint and have no node selector create a pod for each simulated node; these pods never \
-         start, and can block a rollout"
-    );
-}
-
 impl NodeTemplates {
-    /// Number of templates of one user.
-    const COUNT: usize = 3;
-
     fn new(templates: &mut Templates, user: Option<String>) -> Self {
         let mut add = |template: Template| {
             templates.add(match &user {
@@ -138,9 +112,20 @@ impl NodeTemplates {
                 None => template,
             })
         };
+        // Values are captured from JSON, whatever format the load asks for.
+        let write = |series: &str, method: &str, content_type: &str| {
+            Template::new(series, method, "")
+                .header("accept", "application/json")
+                .header("content-type", content_type)
+                .capture("/metadata/resourceVersion")
+        };
+        let post = write("POST /:node-or-lease", "POST", "application/json");
         let renewal = format!("PUT {}/:name", objects::LEASES);
         let patch = "application/strategic-merge-patch+json";
         Self {
+            post: add(post
+                .capture("/metadata/uid")
+                .capture("/metadata/creationTimestamp")),
             put: add(write(&renewal, "PUT", "application/json")),
             patch: add(write("PATCH /:node-status-or-lease", "PATCH", patch)),
             watch: add(Template::watch("WATCH /:of-a-kubelet", "", HOLD)),
@@ -166,6 +151,18 @@ fn first_steps(config: &Config, nodes: &[Node], start_ns: u64) -> BinaryHeap<Rev
         }
     }
     steps
+}
+
+/// Warns about the effects on a cluster that no field of a node can prevent.
+fn warn_about_side_effects(nodes: u32) {
+    kperf_sdk::warn!(
+        "if the cluster allocates pod CIDRs, each simulated node ({nodes} in total) uses one until it is deleted; real nodes that \
+         join after the range is exhausted get no pod network"
+    );
+    kperf_sdk::warn!(
+        "DaemonSets that tolerate every taint and have no node selector create a pod for each simulated node; these pods never \
+         start, and can block a rollout"
+    );
 }
 
 impl Generator for Kubelets {
@@ -200,18 +197,15 @@ impl Generator for Kubelets {
         } else {
             vec![None]
         };
-        let post = write("POST /:node-or-lease", "POST", "application/json")
-            .capture("/metadata/uid")
-            .capture("/metadata/creationTimestamp");
-        let post = templates.add(post);
         let by_user: Vec<NodeTemplates> = users
             .into_iter()
             .map(|user| NodeTemplates::new(templates, user))
             .collect();
-        if by_user.len() > MAX_USERS {
+        if by_user.len() * 4 > MOST_TEMPLATES {
             let message = format!(
-                "a thread can send in the names of {MAX_USERS} nodes at most, and has {}: use more threads (--shards), several processes, or \
+                "a thread can send in the names of {} nodes at most, and has {}: use more threads (--shards), several processes, or \
                  your own name",
+                MOST_TEMPLATES / 4,
                 by_user.len()
             );
             return Err(Failure::invalid_config("impersonate", message));
@@ -233,7 +227,6 @@ impl Generator for Kubelets {
         let start_ns = u64::from(config.start_seconds) * SECOND_NS;
         Ok(Self {
             objects,
-            post,
             by_user,
             planned: first_steps(&config, &nodes, start_ns),
             nodes,
@@ -262,8 +255,8 @@ impl Generator for Kubelets {
             let (objects, name) = (&self.objects, self.objects.name(node.number));
             let lease = || objects.lease(&name, node, step.due_ns);
             let (template, path, body) = match step.action {
-                Action::Register => (self.post, objects::NODES.to_owned(), objects.node(&name)),
-                Action::CreateLease => (self.post, objects::LEASES.to_owned(), lease()),
+                Action::Register => (own.post, objects::NODES.to_owned(), objects.node(&name)),
+                Action::CreateLease => (own.post, objects::LEASES.to_owned(), lease()),
                 Action::RenewLease => (own.put, format!("{}/{name}", objects::LEASES), lease()),
                 Action::PatchLease => (
                     own.patch,

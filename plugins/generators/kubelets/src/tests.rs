@@ -95,9 +95,9 @@ fn the_watches_of_a_node_use_one_connection() {
 fn a_node_may_send_in_its_own_name() {
     let opened = open(json!({"nodes": 2, "impersonate": true}));
     let user = |number: usize| &opened.templates[number].headers[2].value;
-    assert!(user(1).starts_with("system:node:kubelet-"), "{}", user(1));
-    assert_ne!(user(1), user(4));
-    let many = json!({"nodes": 3334, "impersonate": true});
+    assert!(user(0).starts_with("system:node:kubelet-"), "{}", user(0));
+    assert_ne!(user(0), user(4));
+    let many = json!({"nodes": 2501, "impersonate": true});
     assert_eq!(
         testing::open::<Kubelets>(many).err().unwrap().code,
         "invalid-config"
