@@ -89,6 +89,7 @@ fn usage_errors_hide_the_path() {
         format!("{LOAD} --output {url}"),
         format!("{LOAD} --output {url}?a=b"),
         format!("{LOAD} --output pushgateway {url}"),
+        format!("{LOAD} --output pushgateway:{url}"),
         format!("run load.yaml --sim --output=pushgateway {url}"),
         format!("{LOAD} --output pushgateway={url}%zz"),
         format!("{LOAD} --output pushgateway={url}%2F.."),

@@ -97,9 +97,9 @@ fn exporter(
     plugins: &mut Plugins,
 ) -> Result<ExportTarget, Failed> {
     let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
-    if is_url(name) {
+    if is_url(name) || redact_urls(name) != name {
         bail_usage!(
-            "{}: name an exporter before the URL, as in --output pushgateway=URL",
+            "{}: write the exporter, `=` and the URL, as in --output pushgateway=URL",
             flag("--output", redact_urls(text))
         );
     }
