@@ -76,6 +76,8 @@ pub struct Benchmark {
     /// Names of programs on this machine that the plugin may run.
     pub programs: Vec<String>,
     pub dry_run: bool,
+    /// True if the dry run only validates, and prints no preview.
+    pub validate_only: bool,
     pub cleanup_timeout: Duration,
     pub pools: PoolPlacement,
     /// Where loads come from; none = this process.
@@ -96,6 +98,7 @@ impl Benchmark {
             keep: false,
             programs: Vec::new(),
             dry_run: false,
+            validate_only: false,
             cleanup_timeout: Duration::from_secs(300),
             pools: PoolPlacement::default(),
             runners: None,

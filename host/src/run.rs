@@ -15,7 +15,7 @@ pub mod signals;
 
 pub use self::{
     begin::{Run, environment, plugin_uses},
-    dry_run::dry_run_load,
+    dry_run::{preview_load, validate_load},
     finish::{Finished, deliver},
     load::{GroupMember, run_load, run_load_with},
 };

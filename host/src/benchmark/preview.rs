@@ -97,7 +97,7 @@ pub(super) fn prepare(
 ) -> Result<(RunTarget, Option<DryRun>), Failed> {
     if benchmark.dry_run {
         let (target, dry_run) = DryRun::prepare(job, benchmark, stop, live)?;
-        return Ok((target, Some(dry_run)));
+        return Ok((target, (!benchmark.validate_only).then_some(dry_run)));
     }
     let target = target::resolve(&job.target)?;
     if countdown::is_required(&job.target) {

@@ -9,12 +9,12 @@ use crate::{
         phases::{PhaseSpec, check_instances, shards},
         preview::{self, Preview},
     },
-    output::{export::ExportTarget, live::Live},
-    process::exit::{Exit, Failed},
+    output::export::ExportTarget,
+    process::exit::Failed,
 };
 
-/// Sends none of the load's requests, and opens no output.
-pub fn dry_run_load(job: &Job, specs: &[PhaseSpec], live: &Live) -> Result<Exit, Failed> {
+/// Contacts no cluster, and opens no output.
+pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     job.outputs.iter().try_for_each(ExportTarget::check)?;
     let is_simulator = job.access.is_harmless;
     let (shards, _) = shards(job.load.shards, job.load.conns, specs, is_simulator);
@@ -23,10 +23,14 @@ pub fn dry_run_load(job: &Job, specs: &[PhaseSpec], live: &Live) -> Result<Exit,
     if !is_simulator {
         access::check(specs, &job.access)?;
     }
+    Ok(())
+}
+
+/// Sends none of the load's requests.
+pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     let cluster = preview::dry_run_cluster(&job.target)?;
     let intents = preview::say_plan("plan:", specs);
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
     preview::say_dry_run(preview.transpose()?.as_ref(), &intents);
-    live.say("this can be sent; it was a dry run");
-    Ok(Exit::Success)
+    Ok(())
 }

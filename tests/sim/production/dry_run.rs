@@ -177,9 +177,8 @@ fn benchmarks_list_existing_objects() {
 fn validate_and_simulator_query_no_cluster() {
     let production = Production::new();
     let before = production.events().len();
-    let _ = production
-        .run("validate put.yaml delete.yml group.yaml")
-        .expect(0);
+    let validated = production.run("validate put.yaml delete.yml group.yaml");
+    assert!(!validated.expect(0).stderr.contains("dry run:"));
     for file in ["put.yaml", "delete.yml"] {
         let ran = production
             .run(&format!("run {file} --dry-run --sim"))

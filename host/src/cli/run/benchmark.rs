@@ -52,8 +52,9 @@ pub(super) fn run(
         outputs,
         ..Job::new(target, access, load, args.engine.seed()?)
     };
-    let benchmark = args
+    let mut benchmark = args
         .benchmark
         .describe(Arc::clone(plugin), config, file, is_bundled);
+    benchmark.validate_only = args.target.is_offline;
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }

@@ -75,7 +75,12 @@ pub(super) fn run(
     if args.benchmark.dry_run {
         // Without `--sim`, the load is meant for a cluster, and needs its grants.
         job.access.is_harmless = args.target.sim.is_some();
-        return run::dry_run_load(&job, &specs, &live);
+        run::validate_load(&job, &specs)?;
+        if !args.target.is_offline {
+            run::preview_load(&job, &specs)?;
+        }
+        live.say("this can be sent; it was a dry run");
+        return Ok(Exit::Success);
     }
     run::run_load(job, &specs, live)
 }

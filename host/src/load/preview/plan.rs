@@ -116,9 +116,10 @@ fn limits(spec: &PhaseSpec, without_total: &str) -> [String; 2] {
             format!("at most {}", seconds(duration)),
         ],
         (None, Some(duration)) => [without_total.to_owned(), seconds(duration)],
-        (total, None) => [
-            total.map_or_else(|| without_total.to_owned(), |total| total.to_string()),
-            "until all requests are sent".to_owned(),
+        (Some(total), None) => [total.to_string(), "until all requests are sent".to_owned()],
+        (None, None) => [
+            without_total.to_owned(),
+            "until the generator ends, or Ctrl-C".to_owned(),
         ],
     }
 }

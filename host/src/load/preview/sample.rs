@@ -195,8 +195,11 @@ impl Sampler<'_> {
         if let Some(&last) = times.get(..due).and_then(<[u64]>::last) {
             sample.last_arrival = Some(Duration::from_nanos(last));
         }
-        // A reactive generator may schedule more after responses that the preview cannot simulate.
-        *is_last = due < times.len() || times.is_empty() && !source.wants_outcomes();
+        *is_last = due < times.len();
+        if times.is_empty() {
+            // A reactive generator is either done, or waits for a response that the preview cannot simulate.
+            *is_last = !source.wants_outcomes() || source.next(1)?.done;
+        }
         Ok(due as u32)
     }
 
