@@ -156,7 +156,8 @@ fn retries_namespaces_lists_patches_and_deletes() {
         "objects": [{"kind": "Pod", "labelSelector": selector}]});
     for (request, body, class) in [
         (("POST", "/namespaces"), APPLIED, "http/500"),
-        (("GET", "/pods"), "{}", "list-watch"),
+        (("GET", "/default/pods"), "{}", "http/500"),
+        (("GET", "/v1/pods"), "{}", "list-watch"),
         (("PATCH", "/pods/"), "{}", "http/500"),
         (("DELETE", "/pods/"), APPLIED, "http/500"),
     ] {
