@@ -162,7 +162,8 @@ impl DryRun {
         let Declared { mut intents, loads } =
             self.rehearsed.unwrap_or_else(|| host.take_declared());
         for (name, specs) in &loads {
-            intents.merge(&preview::say_plan(&format!("plan of load {name}:"), specs));
+            let heading = format!("plan of load {name}:");
+            intents.merge(&preview::say_plan(&heading, specs, self.cluster.is_some()));
         }
         if !host.benchmark.keep {
             intents.add_cleanup();

@@ -57,8 +57,13 @@ pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
 }
 
 /// Prints the plan of a load below a heading, and returns the intents of the load.
-pub fn say_plan(heading: &str, specs: &[PhaseSpec]) -> Intents {
-    let samples = sample::sample_all(specs, Coverage::All);
+pub fn say_plan(heading: &str, specs: &[PhaseSpec], has_cluster: bool) -> Intents {
+    let coverage = if has_cluster {
+        Coverage::All
+    } else {
+        Coverage::Plan
+    };
+    let samples = sample::sample_all(specs, coverage);
     say_list(heading, plan::lines(specs, &samples));
     sample::merge(&samples)
 }

@@ -29,7 +29,7 @@ pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
 /// Sends none of the load's requests.
 pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     let cluster = preview::dry_run_cluster(&job.target)?;
-    let intents = preview::say_plan("plan:", specs);
+    let intents = preview::say_plan("plan:", specs, cluster.is_some());
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
     preview::say_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())

@@ -21,8 +21,8 @@ use crate::load::{
 
 /// Requests that are examined of a generator that writes or has its own schedule.
 const MAX_REQUESTS: u64 = 100_000;
-/// The same for a generator that only reads, whose requests matter only for permissions.
-const MAX_READS: u64 = 1024;
+/// The same where only the kinds of requests matter, as for a generator that only reads.
+const MAX_REQUESTS_FOR_KINDS: u64 = 1024;
 const BATCH: u64 = 256;
 /// For all generators together. Each generator yields at least one batch.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -31,12 +31,14 @@ const MAX_ROUNDS: u64 = 256;
 /// A generator that addresses the same objects in this many rounds is taken to be deterministic.
 const DETERMINISTIC_ROUNDS: u64 = 12;
 
-/// Which generators to examine.
+/// Which requests to examine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Coverage {
     All,
     /// Skips generators whose templates only read.
     Writers,
+    /// Enough for a plan, when no cluster is queried about the objects.
+    Plan,
 }
 
 /// The examined requests of one entry of a phase.
@@ -127,7 +129,7 @@ impl Sampler<'_> {
 
     /// Adds further rounds to a complete one. Returns the number of requests in all rounds if the rounds differ.
     fn repeat(&self, sample: &mut Sample) -> Option<u64> {
-        if !sample.intents.may_affect_existing() {
+        if self.coverage == Coverage::Plan || !sample.intents.may_affect_existing() {
             return None;
         }
         let first_len = sample.intents.len();
@@ -157,10 +159,10 @@ impl Sampler<'_> {
         let is_scheduled = source.owns_arrivals();
         sample.is_reactive = source.wants_outcomes();
         let total = self.total(is_scheduled);
-        let budget = if writes || is_scheduled {
+        let budget = if is_scheduled || writes && self.coverage != Coverage::Plan {
             MAX_REQUESTS
         } else {
-            MAX_READS
+            MAX_REQUESTS_FOR_KINDS
         };
         loop {
             let limit = (total.min(budget) - sample.requests).min(BATCH) as u32;
