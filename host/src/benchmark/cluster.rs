@@ -80,7 +80,7 @@ impl ClusterHost for Host {
     }
 
     async fn list(&self, of: Kind, within: Scope) -> Result<Vec<String>, Failure> {
-        self.declare_read(&[Verb::List], &of, &within.namespace);
+        self.declare_access(&[Verb::List], &of, &within.namespace);
         let (version, kind) = (&of.api_version, &of.kind);
         let listed = self.session.list(version, kind, &scope(within)).await;
         let objects = listed.map_err(of_api)?;
@@ -126,6 +126,8 @@ impl ClusterHost for Host {
     }
 
     async fn delete_all(&self, of: Kind, within: Scope) -> Result<(), Failure> {
+        // It deletes only objects of the run, so only the permission matters for the preview.
+        self.declare_access(&[Verb::DeleteCollection], &of, &within.namespace);
         self.may_change()?;
         let (version, kind) = (&of.api_version, &of.kind);
         let deleted = self.session.delete_all(version, kind, &scope(within)).await;

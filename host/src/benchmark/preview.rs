@@ -44,6 +44,10 @@ use crate::{
 /// For the plugin's part of a preview that the user did not ask for.
 const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_LOADS: usize = 32;
+/// Code of the finding with which a plugin says that it could not declare all of its changes.
+pub(super) const INCOMPLETE: &str = "preview-incomplete";
+/// Bounds the memory that such findings use.
+const MAX_FAILURES: usize = 20;
 
 /// What a plugin has declared in a dry run.
 #[derive(Default)]
@@ -61,7 +65,7 @@ impl Host {
         self.may_change()
     }
 
-    pub(super) fn declare_read(&self, verbs: &[Verb], of: &Kind, namespace: &str) {
+    pub(super) fn declare_access(&self, verbs: &[Verb], of: &Kind, namespace: &str) {
         if self.benchmark.dry_run {
             let intents = &mut self.declared.lock().intents;
             for &verb in verbs {
@@ -83,6 +87,13 @@ impl Host {
         }
     }
 
+    pub(super) fn declare_incomplete(&self, reason: &str) {
+        let intents = &mut self.declared.lock().intents;
+        if !intents.has_failed() || intents.caveats().len() < MAX_FAILURES {
+            intents.add_failure(kperf_text::one_line(reason, 1000));
+        }
+    }
+
     fn take_declared(&self) -> Declared {
         std::mem::take(&mut *self.declared.lock())
     }
@@ -101,8 +112,7 @@ pub(super) fn prepare(
     }
     let target = target::resolve(&job.target)?;
     if countdown::is_required(&job.target) {
-        let (declared, failure) = rehearse(job, benchmark, &target, stop, live)?;
-        live.warn(failure.as_slice());
+        let declared = rehearse(job, benchmark, &target, stop, live)?;
         let mut intents = declared.intents;
         for (_, specs) in &declared.loads {
             intents.merge(&preview::intents_of(specs, Coverage::Writers));
@@ -141,10 +151,8 @@ impl DryRun {
         }
         if let Some(cluster) = preview::dry_run_cluster(&job.target)? {
             match rehearse(job, benchmark, &cluster, stop, live) {
-                Ok((mut declared, failure)) => {
-                    if let Some(failure) = failure {
-                        declared.intents.add_caveat(failure);
-                    }
+                Ok(declared) => {
+                    live.say("dry run: the plan is computed on the simulator; the preview queries the target");
                     (dry_run.cluster, dry_run.rehearsed) = (Some(cluster), Some(declared));
                 }
                 Err(failed) if failed.exit == Exit::Target => live.warn(&[failed]),
@@ -194,15 +202,14 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
     intents.add_caveat(caveat);
 }
 
-/// A silent dry run in a separate instance of the plugin, with a run id of its own and without outputs. Also returns a
-/// warning if the plugin did not get to its end.
+/// A silent dry run in a separate instance of the plugin, with a run id of its own and without outputs.
 fn rehearse(
     job: &Job,
     benchmark: &Benchmark,
     target: &RunTarget,
     stop: &Stop,
     live: &Live,
-) -> Result<(Declared, Option<String>), Failed> {
+) -> Result<Declared, Failed> {
     let (access, load) = (job.access.clone(), job.load.clone());
     let job = Job {
         labels: job.labels.clone(),
@@ -255,6 +262,10 @@ fn rehearse(
         End::TimedOut(timeout) => Some(format!("timed out after {} s", timeout.as_secs())),
         _ => None,
     };
-    let failure = reason.map(|reason| format!("the preview is incomplete: {reason}"));
-    Ok((host.take_declared(), failure))
+    let mut declared = host.take_declared();
+    if let Some(reason) = reason {
+        let reason = format!("the preview is incomplete: {reason}");
+        declared.intents.add_failure(reason);
+    }
+    Ok(declared)
 }

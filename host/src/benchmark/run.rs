@@ -9,7 +9,7 @@ use kperf_runtime::{
     benchmark::{Judged, ProgramHandle, RunHost, Second},
 };
 
-use super::host::Host;
+use super::{host::Host, preview};
 
 #[async_trait]
 impl RunHost for Host {
@@ -83,6 +83,9 @@ impl RunHost for Host {
     }
 
     async fn report_finding(&self, severity: String, code: String, message: String) {
+        if self.benchmark.dry_run && code == preview::INCOMPLETE {
+            return self.declare_incomplete(&message);
+        }
         // Tell the user in time to stop the run: the summary comes after it.
         if severity == "warning" && !self.has_begun.load(Relaxed) && !self.benchmark.dry_run {
             self.board.say(format!("warning: {message}"));

@@ -41,7 +41,7 @@ const LONGEST_WAIT: Duration = Duration::from_secs(30 * 86_400);
 impl TrackingHost for Host {
     async fn track(&self, options: TrackerOptions) -> Result<Box<dyn TrackerHandle>, Failure> {
         let namespace = &options.within.namespace;
-        self.declare_read(&[Verb::List, Verb::Watch], &options.of, namespace);
+        self.declare_access(&[Verb::List, Verb::Watch], &options.of, namespace);
         let resource = self.watchable(&options).await?;
         let spec = spec::of(&options, &resource)?;
         let track_options = TrackOptions::default();

@@ -50,6 +50,8 @@ const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_OBJECTS: usize = 30;
 const MAX_PERMISSIONS: usize = 30;
 const MAX_CAVEATS: usize = 10;
+const UNKNOWN_OBJECTS: &str =
+    "warning: cannot determine which existing objects the run would modify or delete";
 
 /// The intents of a load.
 pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
@@ -155,12 +157,17 @@ pub fn say_dry_run(preview: Option<&Preview>, intents: &Intents) {
         return say_caveats(intents);
     };
     say(format_args!("dry run: queried {}", preview.target));
-    if preview.objects.is_empty() {
-        say("found no existing object that the run would modify or delete");
-    } else {
+    if !preview.objects.is_empty() {
         say_objects(&preview.objects);
+    } else if intents.has_failed() {
+        say(UNKNOWN_OBJECTS);
+    } else {
+        say("found no existing object that the run would modify or delete");
     }
     match &preview.missing_permissions {
+        Ok(_) if intents.is_empty() => {
+            say("warning: RBAC permissions were not checked: the requests of the run are unknown");
+        }
         Ok(missing) if missing.is_empty() => say("found no missing RBAC permission"),
         Ok(missing) => say_list(
             "warning: missing RBAC permissions:",

@@ -10,7 +10,8 @@ use crate::{
         preview::{self, Preview},
     },
     output::export::ExportTarget,
-    process::exit::Failed,
+    process::exit::{Exit, Failed},
+    terminal::say,
 };
 
 /// Contacts no cluster, and opens no output.
@@ -28,7 +29,14 @@ pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
 
 /// Sends none of the load's requests.
 pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
-    let cluster = preview::dry_run_cluster(&job.target)?;
+    let cluster = match preview::dry_run_cluster(&job.target) {
+        // Scripts check a load offline with the command line of the real run.
+        Err(failed) if failed.exit == Exit::Target => {
+            say(format_args!("warning: the target is unreachable: {failed}"));
+            None
+        }
+        cluster => cluster?,
+    };
     let intents = preview::say_plan("plan:", specs, cluster.is_some());
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
     preview::say_dry_run(preview.transpose()?.as_ref(), &intents);

@@ -193,7 +193,7 @@ fn validate_and_simulator_query_no_cluster() {
 }
 
 #[test]
-fn unreachable_context_is_a_warning_only_if_it_is_implicit() {
+fn unreachable_target_fails_only_a_benchmark_that_names_it() {
     let production = Production::new();
     // Accepts connections, and never responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -212,11 +212,27 @@ fn unreachable_context_is_a_warning_only_if_it_is_implicit() {
     ]);
 
     drop(silent);
-    for words in ["run put.yaml", "run delete.yml", "search put.yaml"] {
+    for (words, code) in [
+        ("run put.yaml", 0),
+        ("run delete.yml", 4),
+        ("search put.yaml", 4),
+    ] {
         let ran = production.run(&format!("{words} --dry-run")).expect(0);
         ran.says(&["warning: the current context is unreachable"]);
         let _ = production
             .run(&format!("{words} --dry-run --kubeconfig prod.yaml"))
-            .expect(4);
+            .expect(code);
+    }
+}
+
+#[test]
+fn failed_preview_gives_no_all_clear() {
+    let production = Production::new();
+    let unlistable = super::DELETE_JOB.replace("app: shop", "'not a key!': shop");
+    production.kperf.write("unlistable.yml", &unlistable);
+    for target in ["", "--kubeconfig prod.yaml"] {
+        let ran = production.run(&format!("run unlistable.yml --dry-run {target}"));
+        ran.says(&["cannot determine which existing objects", "job remove"]);
+        assert!(!ran.stderr.contains("found no existing"), "{ran:?}");
     }
 }

@@ -114,6 +114,7 @@ pub struct Intents {
     /// Method and path of writes that address no resource.
     unclassified: BTreeSet<String>,
     caveats: BTreeSet<String>,
+    has_failed: bool,
 }
 
 impl Intents {
@@ -129,6 +130,16 @@ impl Intents {
     /// Records a reason why the preview may be incomplete.
     pub fn add_caveat(&mut self, caveat: String) {
         self.caveats.insert(caveat);
+    }
+
+    /// Records a failure after which it is unknown which objects the run affects.
+    pub fn add_failure(&mut self, reason: String) {
+        self.has_failed = true;
+        self.add_caveat(reason);
+    }
+
+    pub fn has_failed(&self) -> bool {
+        self.has_failed
     }
 
     pub fn caveats(&self) -> Vec<String> {
@@ -274,6 +285,7 @@ impl Intents {
         }
         self.unclassified.extend(other.unclassified.iter().cloned());
         self.caveats.extend(other.caveats.iter().cloned());
+        self.has_failed |= other.has_failed;
     }
 
     /// True if a request would modify or delete an object, provided that the object exists.

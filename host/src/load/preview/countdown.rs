@@ -9,7 +9,7 @@ use anyhow::anyhow;
 use kperf_cluster::preview::Intents;
 use kperf_load::Stop;
 
-use super::{Coverage, inspect, sample, say_caveats, say_objects};
+use super::{Coverage, UNKNOWN_OBJECTS, inspect, sample, say_caveats, say_objects};
 use crate::{
     load::{
         phases::PhaseSpec,
@@ -36,18 +36,23 @@ pub fn confirm_load(target: &RunTarget, specs: &[PhaseSpec], stop: &Stop) -> Res
     confirm(target, &sample::merge(&samples), stop)
 }
 
-/// Lists the existing objects that the run would modify or delete and, if there are any, counts down. Fails if the user
-/// aborts.
+/// Lists the existing objects that the run would modify or delete. Counts down if there are any, or if the preview failed.
+/// Fails if the user aborts.
 pub fn confirm(target: &RunTarget, intents: &Intents, stop: &Stop) -> Result<(), Failed> {
+    let mut objects = Vec::new();
     if intents.may_affect_existing() {
-        let objects = inspect(target, stop, async |inspector| {
+        objects = inspect(target, stop, async |inspector| {
             inspector.affected_objects(intents).await
         })?;
-        if !objects.is_empty() {
-            say_objects(&objects);
-            say_caveats(intents);
-            count_down(target, stop)?;
-        }
+    }
+    if !objects.is_empty() {
+        say_objects(&objects);
+    } else if intents.has_failed() {
+        say(UNKNOWN_OBJECTS);
+    }
+    say_caveats(intents);
+    if !objects.is_empty() || intents.has_failed() {
+        count_down(target, stop)?;
     }
     if stop.is_stopped() {
         return Err(aborted());

@@ -102,7 +102,9 @@ impl Sampler<'_> {
         let mut caveats = Vec::new();
         if let Err(error) = self.round(&mut sample) {
             let (requests, reason) = (sample.requests, error.message);
-            caveats.push(format!("failed after {requests} requests: {reason}"));
+            let place = &self.entry.place;
+            let reason = format!("{place}: failed after {requests} requests: {reason}");
+            sample.intents.add_failure(reason);
         } else if !sample.is_complete && sample.requests > 0 {
             sample.intents.mark_sampled();
             let requests = sample.requests;

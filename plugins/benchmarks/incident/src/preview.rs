@@ -25,8 +25,13 @@ pub(crate) fn declare(incident: &Incident) {
                 // is new, so one deletion there suffices to check the permission.
                 let is_own = objects.manifest["metadata"]["namespace"] == *incident.namespace;
                 let max = if is_own { 1 } else { MAX_DELETIONS };
-                let indices = 0..objects.count(incident.times.during).min(max);
-                operations.extend(indices.map(|index| scene::deletion(objects, index)));
+                let count = objects.count(incident.times.during);
+                operations.extend((0..count.min(max)).map(|index| scene::deletion(objects, index)));
+                if !is_own && count > max {
+                    let name = &happening.name;
+                    let message = format!("{name}: only {max} of {count} objects were examined");
+                    run::report_finding("warning", "preview-incomplete", &message);
+                }
             }
             What::Webhook(slow) => {
                 operations.push(Operation::create(&json!({
