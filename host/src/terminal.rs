@@ -34,7 +34,12 @@ pub mod full_screen;
 
 /// True if standard error may have bars and colours. `plain` and `NO_COLOR` forbid them.
 pub fn has_colours(plain: bool) -> bool {
-    !plain && io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none()
+    !plain && is_stderr_terminal() && std::env::var_os("NO_COLOR").is_none()
+}
+
+#[must_use]
+pub fn is_stderr_terminal() -> bool {
+    io::stderr().is_terminal()
 }
 
 /// Prints a message on standard error. `eprintln!` would panic once the reader is gone, as in `2>&1 | head -1`, and

@@ -1,9 +1,6 @@
 //! Gives the user five seconds to abort a run that changes existing objects in the implicit current context.
 
-use std::{
-    io::{self, IsTerminal as _},
-    time::Duration,
-};
+use std::time::Duration;
 
 use anyhow::anyhow;
 use kperf_cluster::preview::Intents;
@@ -19,7 +16,7 @@ use crate::{
         exit::{Exit, Failed, OrExit as _},
         waiter::Waiter,
     },
-    terminal::say,
+    terminal::{self, say},
 };
 
 const SECONDS: u32 = 5;
@@ -27,7 +24,7 @@ const SECONDS: u32 = 5;
 /// True if a user is watching, and has neither named the target nor passed `--yes`.
 pub fn is_required(choice: &TargetChoice) -> bool {
     matches!(choice, TargetChoice::Cluster(cluster) if cluster.is_implicit && !cluster.assume_yes)
-        && io::stderr().is_terminal()
+        && terminal::is_stderr_terminal()
 }
 
 /// [`confirm`] for the requests of a load.
