@@ -140,11 +140,18 @@ fn retries_creates_after_transient_errors() {
 }
 
 #[test]
-fn retries_creates_with_generated_names() {
-    let case = Case::new(("POST", "/pods"), 1, 500, "{}");
-    case.write_pod("generateName: p-");
-    case.kperf.run(&RUN).expect(0);
-    assert_eq!((case.pods(), case.retries("http/500")), (3, Some(1.0)));
+fn retries_generated_names_only_if_nothing_was_created() {
+    for (status, body, exit_code, retries) in
+        [(403, NO_ACCOUNT, 0, Some(1.0)), (500, APPLIED, 3, None)]
+    {
+        let case = Case::new(("POST", "/pods"), 1, status, body);
+        case.write_pod("generateName: p-");
+        case.kperf.run(&RUN).expect(exit_code);
+        assert_eq!(
+            (case.pods(), case.retries(&format!("http/{status}"))),
+            (3, retries)
+        );
+    }
 }
 
 #[test]

@@ -21,6 +21,8 @@ pub struct RetryLimits {
     pub longest_asked: Duration,
     /// Retries after a 5xx without `Retry-After`, and after a transient rejection by admission.
     pub transient_retries: u32,
+    /// Those retries end this long after the first failure, because each attempt may take a minute.
+    pub transient_window: Duration,
     /// Retries after a 401, which may be an expired token or an API server that is starting.
     pub unauthorized_retries: u32,
     /// Retries after any other 403.
@@ -36,6 +38,7 @@ impl Default for RetryLimits {
             longest: Duration::from_secs(5),
             longest_asked: Duration::from_secs(60),
             transient_retries: 0,
+            transient_window: Duration::MAX,
             unauthorized_retries: 0,
             forbidden_retries: 0,
         }
@@ -71,6 +74,7 @@ impl RetryLimits {
     pub fn for_benchmarks() -> Self {
         Self {
             transient_retries: 12,
+            transient_window: Duration::from_secs(30),
             unauthorized_retries: BRIEF_RETRIES,
             ..Self::default()
         }
@@ -107,6 +111,8 @@ impl RetryLimits {
             Code::Forbidden | Code::Conflict if failure.is_transient => self.transient_retries,
             Code::Forbidden => self.forbidden_retries,
             Code::Unauthorized => self.unauthorized_retries,
+            // etcd stays read-only until an administrator frees space. The `Status` has no field for this cause.
+            Code::Failed if failure.message.contains("database space exceeded") => 0,
             Code::Unreachable | Code::Timeout | Code::Failed
                 if failure.code_allows_repeat()
                     && (repeatable == Repeatable::Yes || !failure.may_have_happened) =>
@@ -192,7 +198,13 @@ where
         retries: 0,
         may_have_happened: false,
     };
+    let first_failure = tokio::time::Instant::now();
     while let Err(failure) = &tried.result {
+        let has_window =
+            failure.status != 0 && failure.code != Code::Throttled && failure.retry_after.is_none();
+        if has_window && first_failure.elapsed() >= limits.transient_window {
+            break;
+        }
         let Some(wait) = limits.wait(failure, repeatable, tried.retries + 1, random_share()) else {
             break;
         };

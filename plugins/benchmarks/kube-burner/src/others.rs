@@ -102,7 +102,7 @@ fn find(execution: &mut Execution<'_>, work: Work<'_>, object: &Object) -> Resul
 struct Applied<'a> {
     object: &'a Object,
     began_ns: u64,
-    /// Number of operations that failed.
+    /// Upper bound on the number of objects for which every operation failed.
     failed: u64,
     /// Namespaces and names of the VMs whose run state the entry changes.
     state_changes: BTreeSet<(String, String)>,
@@ -116,7 +116,8 @@ fn apply<'a>(
     iterations: std::ops::Range<u64>,
 ) -> Result<Applied<'a>, Failure> {
     let began_ns = begin(execution, object)?;
-    let failed = operate(execution, work, index, found, iterations)?;
+    let operations_per_object = (iterations.end - iterations.start).max(1);
+    let failed = operate(execution, work, index, found, iterations)? / operations_per_object;
     let targets = found
         .objects
         .iter()

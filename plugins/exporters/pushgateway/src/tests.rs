@@ -523,7 +523,7 @@ fn no_grouping_key_can_replace_a_label_of_a_sample() {
     }
     assert!(names.contains("host_version") && names.contains("label_team"));
     for name in names {
-        let json = json!({"grouping": {&name: "x"}});
+        let json = json!({"grouping": {&name: "other"}});
         let config: Config = kperf_sdk::config::parse(&json.to_string()).unwrap();
         if let Err(refused) = Pushgateway::begin(context("http"), config) {
             assert!(refused.message.contains("would overwrite"), "{name}");

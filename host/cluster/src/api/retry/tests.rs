@@ -136,6 +136,7 @@ async fn tries_are_counted() {
 fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
     let quota = r#"{"reason": "Conflict", "details": {"kind": "resourcequotas"}}"#;
     let account = r#"{"message": "pods \"p\" is forbidden: error looking up service account n/default: not found"}"#;
+    let full = r#"{"message": "etcdserver: mvcc: database space exceeded"}"#;
     let limits = RetryLimits::for_benchmarks();
     for (limits, request, status, body, expected) in [
         (limits, "POST /pods", 500, "{}", 12),
@@ -146,6 +147,7 @@ fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
         (limits, "POST /pods", 403, "{}", 0),
         (limits, "POST /pods", 409, "{}", 0),
         (limits, "POST /pods", 422, "{}", 0),
+        (limits, "POST /pods", 500, full, 0),
         (limits, "PUT /resourcequotas/team", 409, quota, 0),
         (limits.in_new_namespace(), "POST /pods", 403, "{}", 6),
         (limits.after_exhaustion(), "POST /pods", 500, "{}", 1),
@@ -155,4 +157,20 @@ fn benchmarks_retry_transient_responses_a_bounded_number_of_times() {
         let waits = (1..100).map_while(|retry| limits.wait(&failure, Repeatable::Yes, retry, 0.5));
         assert_eq!(waits.count(), expected, "{request}: {status} {body}");
     }
+}
+
+#[tokio::test]
+async fn slow_transient_errors_end_with_the_window() {
+    let limits = RetryLimits {
+        first: Duration::ZERO,
+        transient_window: Duration::from_millis(10),
+        ..RetryLimits::for_benchmarks()
+    };
+    let slow_timeout = || async {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+        Err(failure(Code::Timeout, 504))
+    };
+    let tried: Tried<()> =
+        with_retries(&limits, Repeatable::Yes, &Stop::new(), |_| {}, slow_timeout).await;
+    assert!(tried.retries <= 1, "{}", tried.retries);
 }

@@ -13,6 +13,16 @@ use crate::{
     session::Session,
 };
 
+/// A PUT of these subresources replaces a part of the object. A PUT of any other may trigger an action.
+const IDEMPOTENT_SUBRESOURCES: [&str; 6] = [
+    "status",
+    "scale",
+    "finalize",
+    "approval",
+    "resize",
+    "ephemeralcontainers",
+];
+
 impl Session {
     pub(super) async fn prepare(&self, operation: &Operation) -> Result<Ready, ApiFailure> {
         let has_manifest = matches!(
@@ -57,9 +67,8 @@ impl Session {
         }
         let prepared = Prepared::create(&resource, namespace, manifest.value.to_string())?;
         Ok(Ready {
-            // With `generateName`, a retry may create a second object. kube-burner accepts that, and the cleanup finds the
-            // duplicate by the run's label.
-            repeatable: Repeatable::if_true(!name.is_empty() || !self.is_upkeep),
+            // The server would generate another name each time.
+            repeatable: Repeatable::if_true(!name.is_empty()),
             creates: true,
             ..Ready::new(prepared, resource, namespace, name, Change::Create)
         })
@@ -147,8 +156,10 @@ impl Session {
             _ => Prepared::update(&resource, namespace, name, subresource, body)?,
         };
         let ready = Ready {
-            // What a second request does, such as another eviction, is not known here.
-            repeatable: Repeatable::if_true(verb != Verb::Create),
+            // What a second request does, such as another eviction or restart of a VM, is not known here.
+            repeatable: Repeatable::if_true(
+                verb == Verb::Update && IDEMPOTENT_SUBRESOURCES.contains(&subresource.as_str()),
+            ),
             ..Ready::new(prepared, resource, namespace, name, operation.change)
         };
         self.dry_run_if_guarded(ready, None).await
