@@ -145,7 +145,8 @@ pub mod kperf {
           f.debug_struct("BulkOutcome").field("actions", &self.actions).field("succeeded", &self.succeeded).field("failed", &self.failed).field("errors", &self.errors).field("messages", &self.messages).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("late", &self.late).finish()
         }
       }
-      /// Many changes at a pace. The host paces, sends, retries (429, 5xx with Retry-After) and measures.
+      /// Many changes at a pace. The host paces, sends and measures them. It retries 429, and transient errors such as 5xx or a
+      /// ResourceQuota conflict, unless a retry could apply a change twice.
 
       #[derive(Debug)]
       #[repr(transparent)]

@@ -108,7 +108,8 @@ type BulkOutcome struct {
 //go:wasmimport kperf:benchmark/cluster@0.1.3 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
-// Many changes at a pace. The host paces, sends, retries (429, 5xx with Retry-After) and measures.
+// Many changes at a pace. The host paces, sends and measures them. It retries 429, and transient errors such as 5xx or a
+// ResourceQuota conflict, unless a retry could apply a change twice.
 type Bulk struct {
 	handle *witRuntime.Handle
 }
