@@ -34,17 +34,15 @@ fn only_who_needs_the_slow_webhook_or_its_seats_suffers() {
         return;
     };
     let kubeconfig = super::admin(&plane);
-    let runs = INCIDENTS.map(|(name, delay, ..)| {
+    // One at a time: on shared cores, the loads of all three saturate the server before any incident begins.
+    for (name, delay, hurt, calm) in INCIDENTS {
         let file = repository().join(format!("examples/incidents/{name}.yaml"));
         let text = fs::read_to_string(file).unwrap();
         let short = "times: {before: 8s, during: 10s, after: 8s}\n";
         let file = kperf.write(&format!("{name}.yaml"), &(text + short));
         let (delay, output) = (format!("delay={delay}"), format!("json={name}.json"));
         let run = ["run", file.to_str().unwrap(), "--kubeconfig", &kubeconfig];
-        kperf.start(&[run, ["--set", &delay, "--output", &output]].concat())
-    });
-    for (mut program, (name, _, hurt, calm)) in runs.into_iter().zip(INCIDENTS) {
-        let ran = program.end();
+        let ran = kperf.run(&[run, ["--set", &delay, "--output", &output]].concat());
         let report = kperf.json(&format!("{name}.json"));
         let said = format!("{name}: {}{}", ran.stdout, ran.stderr);
         let mean = |name: &str| {
