@@ -72,12 +72,13 @@ impl Default for Limits {
     fn default() -> Self {
         Self {
             component_bytes: 256 << 20,
-            // Measured: a Python plugin of 18 MiB needs 490 MiB and 22 s, a Rust plugin of 0.2 MiB needs 50 ms.
+            // Measured: a Python plugin of 18 MiB needs 490 MiB and 22 s, and over 82 s on a slow, busy machine. A Rust plugin
+            // of 0.2 MiB needs 50 ms.
             compile: Bounds {
                 memory_mib: 2048,
                 cpu_seconds: 10,
             },
-            compile_seconds_per_mib: 4,
+            compile_seconds_per_mib: 12,
             check_config: Bounds {
                 memory_mib: 512,
                 cpu_seconds: 5,
