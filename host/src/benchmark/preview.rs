@@ -171,7 +171,11 @@ impl DryRun {
             self.rehearsed.unwrap_or_else(|| host.take_declared());
         for (name, specs) in &loads {
             let heading = format!("plan of load {name}:");
-            intents.merge(&preview::say_plan(&heading, specs, self.cluster.is_some()));
+            intents.merge(&preview::print_plan(
+                &heading,
+                specs,
+                self.cluster.is_some(),
+            ));
         }
         if !host.benchmark.keep {
             intents.add_cleanup();
@@ -181,7 +185,7 @@ impl DryRun {
         }
         let preview = self.cluster.as_ref();
         let preview = preview.map(|cluster| Preview::query(cluster, &intents, stop));
-        preview::say_dry_run(preview.transpose()?.as_ref(), &intents);
+        preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
         Ok(())
     }
 }

@@ -59,14 +59,14 @@ pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
 }
 
 /// Prints the plan of a load below a heading, and returns the intents of the load.
-pub fn say_plan(heading: &str, specs: &[PhaseSpec], has_cluster: bool) -> Intents {
+pub fn print_plan(heading: &str, specs: &[PhaseSpec], has_cluster: bool) -> Intents {
     let coverage = if has_cluster {
         Coverage::All
     } else {
         Coverage::Plan
     };
     let samples = sample::sample_all(specs, coverage);
-    say_list(heading, plan::lines(specs, &samples));
+    print_list(heading, plan::lines(specs, &samples));
     sample::merge(&samples)
 }
 
@@ -149,16 +149,16 @@ impl Preview {
 }
 
 /// Prints the end of every dry run. `preview` is `None` if no cluster was queried.
-pub fn say_dry_run(preview: Option<&Preview>, intents: &Intents) {
+pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     let Some(preview) = preview else {
         say(
             "dry run: no cluster was queried, so existing objects and permissions were not checked",
         );
-        return say_caveats(intents);
+        return print_caveats(intents);
     };
     say(format_args!("dry run: queried {}", preview.target));
     if !preview.objects.is_empty() {
-        say_objects(&preview.objects);
+        print_objects(&preview.objects);
     } else if intents.has_failed() {
         say(UNKNOWN_OBJECTS);
     } else {
@@ -169,7 +169,7 @@ pub fn say_dry_run(preview: Option<&Preview>, intents: &Intents) {
             say("warning: RBAC permissions were not checked: the requests of the run are unknown");
         }
         Ok(missing) if missing.is_empty() => say("found no missing RBAC permission"),
-        Ok(missing) => say_list(
+        Ok(missing) => print_list(
             "warning: missing RBAC permissions:",
             truncated(missing.clone(), MAX_PERMISSIONS),
         ),
@@ -177,7 +177,7 @@ pub fn say_dry_run(preview: Option<&Preview>, intents: &Intents) {
             "warning: RBAC permissions were not checked: {reason}"
         )),
     }
-    say_caveats(intents);
+    print_caveats(intents);
 }
 
 /// Runs queries until they are finished or the user aborts.
@@ -197,7 +197,7 @@ fn inspect<T>(
     })
 }
 
-fn say_objects(objects: &[AffectedObject]) {
+fn print_objects(objects: &[AffectedObject]) {
     let mut lines: Vec<String> = objects.iter().take(MAX_OBJECTS).map(describe).collect();
     let mut omitted: BTreeMap<(Effect, &str), u64> = BTreeMap::new();
     for object in objects.iter().skip(MAX_OBJECTS) {
@@ -223,7 +223,7 @@ fn say_objects(objects: &[AffectedObject]) {
         if is_certain { "" } else { "up to " },
         counted(objects.len() as u64, "existing object")
     );
-    say_list(&heading, lines);
+    print_list(&heading, lines);
 }
 
 fn describe(object: &AffectedObject) -> String {
@@ -246,14 +246,14 @@ fn verb(effect: Effect) -> &'static str {
     }
 }
 
-fn say_caveats(intents: &Intents) {
+fn print_caveats(intents: &Intents) {
     for caveat in truncated(intents.caveats(), MAX_CAVEATS) {
         say(format_args!("note: {}", kperf_text::line(&caveat)));
     }
 }
 
 /// Names in the lines come from plugins and servers, and must not start lines of their own.
-fn say_list(heading: &str, lines: Vec<String>) {
+fn print_list(heading: &str, lines: Vec<String>) {
     let mut text = kperf_text::line(heading);
     for line in lines {
         text.push_str("\n  ");

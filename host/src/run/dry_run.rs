@@ -37,8 +37,8 @@ pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
         }
         cluster => cluster?,
     };
-    let intents = preview::say_plan("plan:", specs, cluster.is_some());
+    let intents = preview::print_plan("plan:", specs, cluster.is_some());
     let preview = cluster.map(|cluster| Preview::query(&cluster, &intents, &Stop::new()));
-    preview::say_dry_run(preview.transpose()?.as_ref(), &intents);
+    preview::print_dry_run(preview.transpose()?.as_ref(), &intents);
     Ok(())
 }

@@ -6,7 +6,7 @@ use anyhow::anyhow;
 use kperf_cluster::preview::Intents;
 use kperf_load::Stop;
 
-use super::{Coverage, UNKNOWN_OBJECTS, inspect, sample, say_caveats, say_objects};
+use super::{Coverage, UNKNOWN_OBJECTS, inspect, print_caveats, print_objects, sample};
 use crate::{
     load::{
         phases::PhaseSpec,
@@ -43,11 +43,11 @@ pub fn confirm(target: &RunTarget, intents: &Intents, stop: &Stop) -> Result<(),
         })?;
     }
     if !objects.is_empty() {
-        say_objects(&objects);
+        print_objects(&objects);
     } else if intents.has_failed() {
         say(UNKNOWN_OBJECTS);
     }
-    say_caveats(intents);
+    print_caveats(intents);
     if !objects.is_empty() || intents.has_failed() {
         count_down(target, stop)?;
     }
