@@ -74,7 +74,6 @@ fn watch_sources(root: &Path) -> Result<()> {
     let mut paths = [
         "sdk",
         "wit",
-        "host/text",
         projects::LANGUAGES,
         "Cargo.toml",
         "Cargo.lock",

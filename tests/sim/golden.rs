@@ -6,6 +6,7 @@
 
 use std::fs;
 
+use kperf_formats::go_duration;
 use kperf_tests::{Kperf, kperf, repository};
 use serde_json::{Map, Value};
 

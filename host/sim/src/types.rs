@@ -10,6 +10,7 @@ mod misfit;
 use std::{collections::HashMap, sync::LazyLock};
 
 use base64::Engine as _;
+use kperf_formats::quantity;
 use serde_json::Value;
 
 pub(crate) use self::misfit::{GoText, Misfit, json_kind};

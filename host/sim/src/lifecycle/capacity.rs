@@ -9,6 +9,7 @@ use std::{
     sync::Arc,
 };
 
+use kperf_formats::quantity;
 use serde_json::Value;
 
 use super::fit::{Constraints, NodeFacts};

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;

@@ -1,5 +1,6 @@
 //! Describes in sentences what a test would do. Nothing is created, and the cluster is not asked anything.
 
+use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 
 use crate::cl2::test::{StepWork, Test, TestPhase};

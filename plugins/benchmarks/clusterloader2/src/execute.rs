@@ -9,6 +9,7 @@ mod wait;
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 
+use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, label};
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::go_duration;
 use serde::Serialize;
 
 use crate::measurements::api_calls::histograms::Measured;

@@ -1,6 +1,6 @@
 //! The incident file and its keys.
 
-use go_duration::parse;
+use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 

@@ -1,6 +1,6 @@
 //! Webhooks of an incident: called all the time, and slow while it happens.
 
-use go_duration::parse;
+use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
 use serde::{Deserializer, de::Error as _};
 

@@ -1,5 +1,6 @@
 //! Durations in kube-burner's files.
 
+use kperf_formats::go_duration;
 use serde::{Deserialize, Deserializer, de::Error};
 use serde_json::Value;
 

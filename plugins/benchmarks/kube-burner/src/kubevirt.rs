@@ -1,5 +1,6 @@
 //! Operations on KubeVirt's virtual machines, by KubeVirt's own API.
 
+use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 use workload::readiness::{Check, Op};
 

@@ -1,5 +1,6 @@
 //! Files without jobs: they measure what others do to a cluster, like `kube-burner measure`, or only look at its health.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::invalid;
 

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, manifest};
 

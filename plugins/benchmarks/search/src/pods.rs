@@ -6,6 +6,7 @@ use causes::{
     MEASURED, Numbers,
     judge::{judge, measures},
 };
+use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Config, Step, requests::Backlog};

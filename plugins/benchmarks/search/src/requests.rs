@@ -4,6 +4,7 @@ use causes::{
     MEASURED, Numbers, STREAM_WAIT,
     judge::{judge, measures},
 };
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Config, Step};

@@ -7,6 +7,7 @@ mod error_stats;
 mod percentiles;
 mod report;
 
+use kperf_formats::go_json;
 use kperf_sdk::{exporter::prelude::*, samples};
 
 use error_stats::Style;

@@ -3,6 +3,7 @@
 //! Input: raw latencies, or a histogram's quantiles. Output: pairs of percentile and seconds; none without a value.
 //! From raw data they are exact; from a histogram they carry its precision (three significant digits).
 
+use kperf_formats::go_json;
 use kperf_sdk::report;
 
 /// `[percentile, seconds]`, ascending.

@@ -12,6 +12,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
+use kperf_formats::{go_duration, go_json, rfc3339};
 use serde::Serialize;
 
 use kperf_sdk::report;

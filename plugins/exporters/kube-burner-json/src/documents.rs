@@ -12,6 +12,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::rfc3339;
 use kperf_sdk::report;
 use serde_json::{Value, json};
 

@@ -7,6 +7,7 @@ mod documents;
 
 use std::time::Duration;
 
+use kperf_formats::packed;
 use kperf_sdk::exporter::prelude::*;
 use serde_json::Value;
 

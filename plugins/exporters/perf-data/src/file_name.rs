@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use kperf_formats::rfc3339;
 use kperf_sdk::report;
 
 use crate::summaries::Named;

@@ -8,6 +8,7 @@ mod file_name;
 mod perf_data;
 mod summaries;
 
+use kperf_formats::{go_json, packed};
 use kperf_sdk::exporter::prelude::*;
 
 use summaries::{Data, Named};

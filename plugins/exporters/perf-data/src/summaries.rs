@@ -7,6 +7,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::packed;
 use kperf_sdk::Failure;
 
 use kperf_sdk::report;

@@ -6,6 +6,7 @@
 
 mod values;
 
+use kperf_formats::go_json;
 use kperf_sdk::exporter::prelude::*;
 
 /// Writes the results file of perfscale-audit. Its input file is an argument of `--queries`.

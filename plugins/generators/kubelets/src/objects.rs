@@ -1,5 +1,6 @@
 //! What kubelets write, and what they watch.
 
+use kperf_formats::rfc3339;
 use kperf_sdk::generator::prelude::*;
 
 use crate::Node;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use kperf_formats::rfc3339;
 use serde::Deserialize;
 use serde_json::{Value, json, value::RawValue};
 

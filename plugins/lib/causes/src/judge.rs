@@ -1,5 +1,6 @@
 //! Judges whether limits held in one part of a run.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
 

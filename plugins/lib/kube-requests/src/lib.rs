@@ -16,6 +16,7 @@ pub use path::{encode_path, join_path};
 pub use query::Query;
 pub use resource::Resource;
 
+use kperf_formats::go_duration;
 use kperf_sdk::generator::{OpenContext, Template};
 
 /// The query that every request has: the client's deadline, in Go's format for durations.

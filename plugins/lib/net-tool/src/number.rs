@@ -1,5 +1,7 @@
 //! Numbers as tools print them.
 
+use kperf_formats::go_duration;
+
 /// A plain decimal number: digits, at most one point, an optional exponent. No sign, no comma, no `nan`: tools print
 /// `-1` or `-nan` for what they have not measured.
 pub fn decimal(text: &str) -> Option<f64> {

@@ -5,6 +5,7 @@ use std::{
     io::{self, Write},
 };
 
+use kperf_formats::packed;
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::label;

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use kperf_formats::go_duration;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserializer, Error, Visitor};
 use serde::{Deserialize, Serialize};

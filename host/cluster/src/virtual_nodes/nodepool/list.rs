@@ -5,6 +5,7 @@ use std::{
     time::Duration,
 };
 
+use kperf_formats::quantity;
 use kperf_load::Stop;
 use serde::Serialize;
 use serde_json::Value;

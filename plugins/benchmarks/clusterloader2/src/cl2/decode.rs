@@ -1,5 +1,6 @@
 //! Reading a test config as ClusterLoader2 does: keys in any case, unknown ones ignored, but noted.
 
+use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::manifest::documents;

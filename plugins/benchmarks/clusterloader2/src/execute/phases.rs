@@ -2,6 +2,7 @@
 
 use std::iter::Peekable;
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::ms;
 

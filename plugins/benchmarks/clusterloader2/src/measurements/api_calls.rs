@@ -2,6 +2,7 @@
 
 pub mod histograms;
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::{prelude::*, prometheus::Sample};
 use workload::label;
 

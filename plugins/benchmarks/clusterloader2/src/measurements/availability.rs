@@ -1,5 +1,6 @@
 //! `APIAvailability`: asks while the test runs whether the API server is ready.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, ms};
 

@@ -4,6 +4,7 @@ mod exposition;
 
 use std::collections::BTreeMap;
 
+use kperf_formats::go_json;
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
 

@@ -1,5 +1,6 @@
 //! Limits on the percentiles of a duration.
 
+use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 
 use super::pod_startup::moments::Latencies;

@@ -2,6 +2,7 @@
 
 pub mod moments;
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::time;
 use workload::label;

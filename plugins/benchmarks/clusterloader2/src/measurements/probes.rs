@@ -3,6 +3,7 @@
 //!
 //! Unlike ClusterLoader2's, these pods write no log to their node, so that they run under Pod Security, too.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{MINUTE, SEC, prometheus};

@@ -1,5 +1,6 @@
 //! kube-burner's documents of single objects, such as `podLatencyMeasurement`.
 
+use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{Followed, Measured, limit::took_ns, machines::Machines};

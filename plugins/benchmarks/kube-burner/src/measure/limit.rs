@@ -1,5 +1,6 @@
 //! Limits on measurements.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 
 use super::{Followed, machines::Machines};

@@ -8,6 +8,7 @@ mod proxy;
 
 use std::collections::BTreeMap;
 
+use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 use workload::{label, tracked};
 

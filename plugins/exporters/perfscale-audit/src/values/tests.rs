@@ -1,3 +1,4 @@
+use kperf_formats::go_json;
 use kperf_sdk::report::labels;
 
 use super::*;

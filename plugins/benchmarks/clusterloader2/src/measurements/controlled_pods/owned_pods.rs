@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::quantity;
 use kperf_sdk::benchmark::prelude::*;
 use workload::tracked::capture;
 

@@ -21,6 +21,7 @@
 
 use std::collections::BTreeMap;
 
+use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::tracking::Tracked;
 use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
 use serde::Serialize;
 

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use kperf_formats::go_duration;
 use serde_json::Value;
 
 use super::{Arity, ONE, THREE, TWO, Table, numbers::int};

@@ -1,5 +1,6 @@
 //! Functions for texts, and functions that work with any value.
 
+use kperf_formats::go_json;
 use serde_json::Value;
 
 use super::{

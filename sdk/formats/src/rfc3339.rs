@@ -6,6 +6,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 const LAST_UNIX_S: u64 = 253_402_300_799;
 
 /// Reads a time in any zone, as nanoseconds since 1970; `None` if it is invalid or before 1970.
+// `replay` parses timestamps in bulk. Inlining compiles this function at the `opt-level` of that plugin.
+#[inline]
 pub fn unix_ns(text: &str) -> Option<u64> {
     let (moment, ahead_s) = match text
         .len()

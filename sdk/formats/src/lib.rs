@@ -1,0 +1,7 @@
+//! Parsers and formatters that the host and the built-in plugins share. This crate is not part of the public SDK.
+
+pub mod go_duration;
+pub mod go_json;
+pub mod packed;
+pub mod quantity;
+pub mod rfc3339;
