@@ -221,7 +221,7 @@ fn print_objects(objects: &[AffectedObject]) {
     let heading = format!(
         "warning: the run would modify or delete {}{}:",
         if is_certain { "" } else { "up to " },
-        counted(objects.len() as u64, "existing object")
+        kperf_text::count(objects.len(), "existing object")
     );
     print_list(&heading, lines);
 }
@@ -268,9 +268,4 @@ fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
     items.truncate(max);
     items.extend((omitted > 0).then(|| format!("and {omitted} more")));
     items
-}
-
-fn counted(count: u64, noun: &str) -> String {
-    let plural = if count == 1 { "" } else { "s" };
-    format!("{count} {noun}{plural}")
 }

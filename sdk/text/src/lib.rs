@@ -8,6 +8,7 @@ mod amount;
 mod encoding;
 pub mod file;
 mod markdown;
+mod plural;
 mod shell;
 
 use std::{error::Error, fmt};
@@ -17,6 +18,7 @@ use serde_json::Value;
 pub use amount::{Amount, bytes, seconds, time};
 pub use encoding::{NotText, decode};
 pub use markdown::markdown;
+pub use plural::{count, count_as};
 pub use shell::{flag, word};
 
 /// Replaces invisible characters, and control characters except for newlines and tabs.

@@ -75,8 +75,8 @@ impl NodeChoice {
             format!("with the labels {selector:?}")
         };
         let mut message = format!(
-            "a network benchmark needs at least {least} node{}, and {} {which} can be used",
-            if least == 1 { "" } else { "s" },
+            "a network benchmark needs at least {}, and {} {which} can be used",
+            kperf_text::count(least, "node"),
             match self.nodes.first() {
                 None => "none".to_owned(),
                 Some(node) => format!("only {}", node.name),

@@ -58,8 +58,10 @@ pub(super) fn check(
         let pair = (open().map_err(text)?, open().map_err(text)?);
         let templates = pair.0.templates().len();
         opened = Some(pair);
-        let ending = if templates == 1 { "" } else { "s" };
-        Ok(format!("accepted, {templates} template{ending}"))
+        Ok(format!(
+            "accepted, {}",
+            kperf_text::count(templates, "template")
+        ))
     });
     let Some((mut one, mut other)) = opened else {
         return;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use kperf_cluster::preview::Intents;
 use kperf_load::plan::Pace;
 
-use super::{counted, sample::Sample, truncated};
+use super::{sample::Sample, truncated};
 use crate::load::phases::PhaseSpec;
 
 const MAX_PHASES: usize = 20;
@@ -102,7 +102,7 @@ fn of_generator(spec: &PhaseSpec, sample: &Sample) -> [String; 3] {
     if sample.is_complete {
         return [sample.requests.to_string(), rate, seconds(length)];
     }
-    let examined = counted(sample.requests, "request");
+    let examined = kperf_text::count(sample.requests, "request");
     rate.push_str(&format!(" in the first {examined}"));
     let [requests, duration] = limits(spec, "as many as the generator schedules");
     [requests, rate, duration]

@@ -63,20 +63,12 @@ pub(super) enum SendError {
     #[error("{0}")]
     Denied(String),
     /// No try brought an answer.
-    #[error("{last} ({})", attempts(*tries))]
+    #[error("{last} ({})", kperf_text::count(tries, "attempt"))]
     Unreachable {
         /// Why the last try failed.
         last: String,
         tries: u32,
     },
-}
-
-fn attempts(tries: u32) -> String {
-    if tries == 1 {
-        "1 attempt".to_owned()
-    } else {
-        format!("{tries} attempts")
-    }
 }
 
 impl SendError {
