@@ -27,6 +27,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use kperf_formats::go_duration;
 use parking_lot::RwLock;
 
 /// The faults of the server, and how often they occur. By default there are none.
@@ -169,17 +170,9 @@ fn share(text: &str) -> Option<f64> {
 }
 
 fn duration(text: &str) -> Option<Duration> {
-    let unit_at = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-    let (number, unit) = text.split_at_checked(unit_at)?;
-    let seconds = match unit {
-        "ns" => 1e-9,
-        "us" => 1e-6,
-        "ms" => 1e-3,
-        "s" => 1.0,
-        "m" => 60.0,
-        _ => return None,
-    };
-    Duration::try_from_secs_f64(number.parse::<f64>().ok()? * seconds).ok()
+    let term = go_duration::single_term(text)
+        .filter(|term| matches!(term.unit, "ns" | "us" | "ms" | "s" | "m"))?;
+    Duration::try_from_secs_f64(term.seconds()?).ok()
 }
 
 /// Changes the faults of a running server. Clones control the same server.

@@ -2,6 +2,7 @@
 
 use std::{borrow::Cow, time::Duration};
 
+use kperf_formats::go_duration;
 use percent_encoding::percent_decode_str;
 
 use crate::status::Status;
@@ -161,7 +162,7 @@ fn integer(value: &str) -> Result<i64, Status> {
 /// Parses a duration like Go's `time.ParseDuration`, without negative values: `1m0s`, `1.5h`, `0`.
 pub(crate) fn go_duration(text: &str) -> Result<Duration, String> {
     let bad = || format!("time: invalid duration {text:?}");
-    let mut rest = text.strip_prefix('+').unwrap_or(text);
+    let rest = text.strip_prefix('+').unwrap_or(text);
     if rest == "0" {
         return Ok(Duration::ZERO);
     }
@@ -169,30 +170,18 @@ pub(crate) fn go_duration(text: &str) -> Result<Duration, String> {
         return Err(bad());
     }
     let mut total = Duration::ZERO;
-    while !rest.is_empty() {
-        let digits = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .ok_or_else(|| format!("time: missing unit in duration {text:?}"))?;
-        let (number, tail) = rest.split_at_checked(digits).ok_or_else(bad)?;
-        let unit_len = tail
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(tail.len());
-        let (unit, tail) = tail.split_at_checked(unit_len).ok_or_else(bad)?;
-        let seconds = match unit {
-            "ns" => 1e-9,
-            "us" | "µs" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            other => return Err(format!("time: unknown unit {other:?} in duration {text:?}")),
-        };
-        let number: f64 = number.parse().map_err(|_| bad())?;
-        total = Duration::try_from_secs_f64(number * seconds)
+    for term in go_duration::terms(rest) {
+        let unit = term.unit;
+        if unit.is_empty() {
+            return Err(format!("time: missing unit in duration {text:?}"));
+        }
+        if go_duration::unit_ns(unit).is_none() {
+            return Err(format!("time: unknown unit {unit:?} in duration {text:?}"));
+        }
+        total = Duration::try_from_secs_f64(term.seconds().ok_or_else(bad)?)
             .ok()
             .and_then(|part| total.checked_add(part))
             .ok_or_else(bad)?;
-        rest = tail;
     }
     Ok(total)
 }

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use kperf_formats::go_duration::{self, Term};
+
 /// A plain number is seconds, as kperf has it; else a number with a unit.
 pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse::<f64>() {
@@ -15,37 +17,21 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
     }
-    let mut rest = text;
     let mut sum = 0.0_f64;
-    while !rest.is_empty() {
-        let digits = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .ok_or_else(|| {
-                format!("`{text}` has no unit; write for example 100us, 5ms, 90s, 5m")
-            })?;
-        let (number, after) = rest.split_at(digits);
-        let unit_end = after
-            .find(|c: char| c.is_ascii_digit())
-            .unwrap_or(after.len());
-        let (unit, next) = after.split_at(unit_end);
-        let value: f64 = number
-            .parse()
-            .map_err(|_| format!("`{number}` in `{text}` is not a number"))?;
-        let seconds = match unit {
-            "ns" => 1e-9,
-            "us" | "µs" => 1e-6,
-            "ms" => 1e-3,
-            "s" => 1.0,
-            "m" => 60.0,
-            "h" => 3600.0,
-            _ => {
-                return Err(format!(
-                    "`{unit}` in `{text}` is not a unit; use ns, us, ms, s, m or h"
-                ));
-            }
-        };
-        sum += value * seconds;
-        rest = next;
+    for (index, term) in go_duration::terms(text).enumerate() {
+        let Term { number, unit } = term;
+        if unit.is_empty() {
+            return Err(format!(
+                "`{text}` has no unit; write for example 100us, 5ms, 90s, 5m"
+            ));
+        }
+        // `1m.5s` is more likely a typo than 60.5 seconds.
+        if number.parse::<f64>().is_err() || (index > 0 && number.starts_with('.')) {
+            return Err(format!("`{number}` in `{text}` is not a number"));
+        }
+        sum += term.seconds().ok_or_else(|| {
+            format!("`{unit}` in `{text}` is not a unit; use ns, us, ms, s, m or h")
+        })?;
     }
     if text.is_empty() {
         return Err("empty; write for example 100us, 5ms, 90s, 5m".to_owned());

@@ -1,21 +1,61 @@
 //! Durations as Go reads and writes them, in nanoseconds.
+//!
+//! [`parse`] follows Go exactly. Callers with other rules for signs, units or range build on [`terms`].
 
-const UNITS: [(&str, u64); 8] = [
-    ("ns", 1),
-    ("us", 1_000),
-    ("µs", 1_000),
-    ("μs", 1_000),
-    ("ms", 1_000_000),
-    ("s", 1_000_000_000),
-    ("m", 60_000_000_000),
-    ("h", 3_600_000_000_000),
-];
+/// The length of a unit in nanoseconds, or `None` if the unit is unknown.
+pub fn unit_ns(unit: &str) -> Option<u64> {
+    match unit {
+        "ns" => Some(1),
+        "us" | "µs" => Some(1_000),
+        "ms" => Some(1_000_000),
+        "s" => Some(1_000_000_000),
+        "m" => Some(60_000_000_000),
+        "h" => Some(3_600_000_000_000),
+        _ => None,
+    }
+}
+
+/// A number and its unit, not yet validated. Either may be empty.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Term<'a> {
+    pub number: &'a str,
+    pub unit: &'a str,
+}
+
+impl Term<'_> {
+    /// The length in seconds, or `None` if the number or the unit is invalid.
+    pub fn seconds(self) -> Option<f64> {
+        let unit_seconds = unit_ns(self.unit)? as f64 / 1e9;
+        Some(self.number.parse::<f64>().ok()? * unit_seconds)
+    }
+}
+
+/// Splits an unsigned duration into terms: `1m30.5s` yields `1m` and `30.5s`.
+pub fn terms(text: &str) -> impl Iterator<Item = Term<'_>> {
+    let is_numeric = |c: char| c.is_ascii_digit() || c == '.';
+    let mut rest = text;
+    std::iter::from_fn(move || {
+        if rest.is_empty() {
+            return None;
+        }
+        let (number, tail) = rest.split_at(rest.find(|c| !is_numeric(c)).unwrap_or(rest.len()));
+        let (unit, tail) = tail.split_at(tail.find(is_numeric).unwrap_or(tail.len()));
+        rest = tail;
+        Some(Term { number, unit })
+    })
+}
+
+/// The only term of a duration, or `None` if there is not exactly one.
+pub fn single_term(text: &str) -> Option<Term<'_>> {
+    let mut terms = terms(text);
+    terms.next().filter(|_| terms.next().is_none())
+}
 
 /// Reads a text as Go's `time.ParseDuration` does, in nanoseconds. Errors are in Go's words: the text is no duration,
 /// or it is longer than 292 years.
 pub fn parse(text: &str) -> Result<i64, String> {
     let invalid = || format!("invalid duration {text:?}");
-    let (negative, mut rest) = match text.strip_prefix('-') {
+    let (negative, rest) = match text.strip_prefix('-') {
         Some(rest) => (true, rest),
         None => (false, text.strip_prefix('+').unwrap_or(text)),
     };
@@ -26,26 +66,19 @@ pub fn parse(text: &str) -> Result<i64, String> {
         return Err(invalid());
     }
     let mut total_ns = 0_u64;
-    while !rest.is_empty() {
-        let (whole, after) = digits(rest);
-        let (fraction, after) = match after.strip_prefix('.') {
-            Some(after) => digits(after),
-            None => ("", after),
-        };
+    for Term { number, unit } in terms(rest) {
+        let mut parts = number.split('.');
+        let whole = parts.next().unwrap_or_default();
+        let fraction = parts.next().unwrap_or_default();
         if whole.is_empty() && fraction.is_empty() {
             return Err(invalid());
         }
-        let length = after
-            .find(|c: char| c == '.' || c.is_ascii_digit())
-            .unwrap_or(after.len());
-        let (unit, after) = after.split_at(length);
-        if unit.is_empty() {
+        // Go reads a second decimal point as the start of the next term.
+        if unit.is_empty() || parts.next().is_some() {
             return Err(format!("missing unit in duration {text:?}"));
         }
-        let unit_ns = UNITS
-            .iter()
-            .find(|(name, _)| *name == unit)
-            .map(|(_, ns)| *ns)
+        // Go accepts the Greek letter mu (U+03BC) as well as the micro sign (U+00B5).
+        let unit_ns = unit_ns(if unit == "\u{3bc}s" { "us" } else { unit })
             .ok_or_else(|| format!("unknown unit {unit:?} in duration {text:?}"))?;
         let whole: u64 = if whole.is_empty() {
             0
@@ -57,20 +90,12 @@ pub fn parse(text: &str) -> Result<i64, String> {
             .and_then(|ns| ns.checked_add(fraction_ns(fraction, unit_ns)))
             .and_then(|ns| ns.checked_add(total_ns))
             .ok_or_else(invalid)?;
-        rest = after;
     }
     if negative {
         0_i64.checked_sub_unsigned(total_ns).ok_or_else(invalid)
     } else {
         i64::try_from(total_ns).map_err(|_| invalid())
     }
-}
-
-fn digits(text: &str) -> (&str, &str) {
-    let length = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    text.split_at(length)
 }
 
 /// Nanoseconds of `0.<fraction>` units, rounded down.

@@ -1,5 +1,6 @@
 //! Parses the text of a limit. Errors say where the problem is, and what is allowed there.
 
+use kperf_formats::go_duration;
 use thiserror::Error;
 
 use super::{Clock, Comparison, Selector, Statistic, Subject, ThresholdSpec, Unit};
@@ -251,18 +252,14 @@ impl<'a> Reader<'a> {
         let unit_start = self.at;
         let unit = self.take_while(|c| !c.is_whitespace());
         // Divide by a power of ten, so that `100ms` is exactly equal to a measured 100 000 000 ns.
-        let (limit, unit) = match unit {
-            "" => (number, Unit::Plain),
-            "ns" => (number / 1e9, Unit::Seconds),
-            "us" | "µs" => (number / 1e6, Unit::Seconds),
-            "ms" => (number / 1e3, Unit::Seconds),
-            "s" => (number, Unit::Seconds),
-            "m" => (number * 60.0, Unit::Seconds),
-            "h" => (number * 3600.0, Unit::Seconds),
-            "%" => (number / 100.0, Unit::Ratio),
-            "KiB" => (number * 1024.0, Unit::Bytes),
-            "MiB" => (number * 1_048_576.0, Unit::Bytes),
-            "GiB" => (number * 1_073_741_824.0, Unit::Bytes),
+        let (limit, unit) = match (unit, go_duration::unit_ns(unit)) {
+            (_, Some(ns @ ..1_000_000_000)) => (number / (1e9 / ns as f64), Unit::Seconds),
+            (_, Some(ns)) => (number * (ns as f64 / 1e9), Unit::Seconds),
+            ("", _) => (number, Unit::Plain),
+            ("%", _) => (number / 100.0, Unit::Ratio),
+            ("KiB", _) => (number * 1024.0, Unit::Bytes),
+            ("MiB", _) => (number * 1_048_576.0, Unit::Bytes),
+            ("GiB", _) => (number * 1_073_741_824.0, Unit::Bytes),
             _ => {
                 let message = format!(
                     "`{unit}` is not a unit: ns, us, ms, s, m, h, %, KiB, MiB, GiB, or none"

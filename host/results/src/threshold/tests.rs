@@ -425,3 +425,22 @@ fn what_no_load_measures_is_known() {
     );
     assert_eq!(unknown("achieved_rte > 5").as_deref(), Some("achieved_rte"));
 }
+
+#[test]
+fn time_threshold_is_one_number_with_a_unit() {
+    let parse = |time: &str| ThresholdSpec::parse(&format!("response p99 < {time}"));
+    for (time, seconds) in [
+        ("0.5ns", 5e-10),
+        ("7us", 7e-6),
+        ("7µs", 7e-6),
+        ("9 ms", 0.009),
+        (".5s", 0.5),
+        ("2m", 120.0),
+        ("1.5h", 5400.0),
+    ] {
+        assert_eq!(parse(time).unwrap().limit, seconds, "{time}");
+    }
+    for time in ["5", "+1s", "-1s", "1m30s", "1d", "7\u{3bc}s"] {
+        assert!(parse(time).is_err(), "{time}");
+    }
+}

@@ -102,3 +102,18 @@ fn a_healthy_server_draws_nothing() {
     assert_eq!(state.stalled_until(), None);
     FaultControl::new(Arc::new(state)).set("seed=3".parse().unwrap());
 }
+
+#[test]
+fn fault_duration_is_one_number_with_a_unit() {
+    for (text, ns) in [
+        ("1.9ns", 2),
+        ("7us", 7_000),
+        (".5s", 500_000_000),
+        ("2m", 120_000_000_000),
+    ] {
+        assert_eq!(duration(text), Some(Duration::from_nanos(ns)), "{text}");
+    }
+    for text in ["", "0", "+1s", "-1s", "1m30s", "1h", "7µs"] {
+        assert_eq!(duration(text), None, "{text}");
+    }
+}

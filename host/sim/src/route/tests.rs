@@ -63,7 +63,17 @@ fn durations_as_go_writes_them() {
     assert_eq!(go_duration("1m0s"), Ok(Duration::from_secs(60)));
     assert_eq!(go_duration("1.5h"), Ok(Duration::from_secs(5400)));
     assert_eq!(go_duration("0"), Ok(Duration::ZERO));
+    for (text, duration) in [
+        ("+5s", Duration::from_secs(5)),
+        ("1m.5s", Duration::from_millis(60_500)),
+        ("1.9ns", Duration::from_nanos(2)),
+        ("3000000h", Duration::from_secs(10_800_000_000)),
+    ] {
+        assert_eq!(go_duration(text), Ok(duration), "{text}");
+    }
     for bad in [
+        "-0",
+        "7\u{3bc}s",
         "",
         "5",
         "x",

@@ -20,3 +20,29 @@ fn durations() {
     assert!(std::time::Instant::now().checked_add(longest).is_some());
     assert!(duration("-1s").is_err());
 }
+
+#[test]
+fn parses_unsigned_durations_and_rounds_to_nanoseconds() {
+    for (text, ns) in [
+        (".5s", 500_000_000),
+        ("1.s", 1_000_000_000),
+        ("7µs", 7_000),
+        ("1.9ns", 2),
+        ("1h1m0.5s", 3_660_500_000_000),
+    ] {
+        assert_eq!(duration(text), Ok(Duration::from_nanos(ns)), "{text}");
+    }
+    for text in [
+        "+1s",
+        "-0",
+        "1m30",
+        "1m.5s",
+        "1.2.3s",
+        "1 s",
+        "1d",
+        "1e3s",
+        "7\u{3bc}s",
+    ] {
+        assert!(duration(text).is_err(), "{text}");
+    }
+}

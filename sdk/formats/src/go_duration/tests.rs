@@ -36,6 +36,7 @@ fn what_go_refuses() {
         ("-", "invalid duration \"-\""),
         ("30", "missing unit in duration \"30\""),
         ("1m30", "missing unit in duration \"1m30\""),
+        ("1.2.3s", "missing unit in duration \"1.2.3s\""),
         ("s", "invalid duration \"s\""),
         (".s", "invalid duration \".s\""),
         ("1d", "unknown unit \"d\" in duration \"1d\""),
@@ -76,4 +77,16 @@ fn as_go_writes_it() {
     ] {
         assert_eq!(text(nanos), written);
     }
+}
+
+#[test]
+fn splits_duration_into_terms() {
+    let term = |number, unit| Term { number, unit };
+    assert_eq!(
+        terms("1m30.5s7").collect::<Vec<_>>(),
+        [term("1", "m"), term("30.5", "s"), term("7", "")]
+    );
+    assert_eq!(single_term("5ms"), Some(term("5", "ms")));
+    assert_eq!(single_term("1m30s"), None);
+    assert_eq!(single_term(""), None);
 }

@@ -1,6 +1,7 @@
 //! kperf's `node100_pod10k`: lists of pods by ten runners, of one node, of all, and of one namespace as a DaemonSet asks
 //! for them, while the Deployments that the pods belong to are restarted one after the other on 100 virtual nodes.
 
+use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
 
@@ -281,21 +282,11 @@ fn pod_size() -> Result<usize, Failure> {
 
 /// `10s`, `500ms`, `1m`, `1h`.
 fn milliseconds(text: &str) -> Result<u64, Failure> {
-    let digits = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(digits);
-    let of_unit = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => 0,
-    };
-    number
-        .parse::<u64>()
-        .ok()
-        .and_then(|number| number.checked_mul(of_unit))
+    go_duration::single_term(text)
+        .and_then(|term| {
+            let unit_ms = go_duration::unit_ns(term.unit)? / 1_000_000;
+            term.number.parse::<u64>().ok()?.checked_mul(unit_ms)
+        })
         .filter(|ms| *ms > 0)
         .ok_or_else(|| {
             Failure::invalid_config(

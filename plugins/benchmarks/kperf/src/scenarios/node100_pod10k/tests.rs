@@ -55,3 +55,13 @@ fn padding_is_an_annotation_of_the_pods() {
             .is_none()
     );
 }
+
+#[test]
+fn interval_is_one_integer_with_a_unit() {
+    for (text, ms) in [("1m", 60_000), ("2h", 7_200_000)] {
+        assert_eq!(milliseconds(text).unwrap(), ms, "{text}");
+    }
+    for text in ["1.5s", "1m30s", "+1s", "5000us"] {
+        assert!(milliseconds(text).is_err(), "{text}");
+    }
+}
