@@ -70,7 +70,7 @@ impl Intervals {
         Piece {
             index: self.index - 1,
             recorder,
-            in_flight: u64::from(phase.busy),
+            in_flight: u64::from(phase.busy_clients()),
             end_ns: phase.progress().at_ns,
         }
     }

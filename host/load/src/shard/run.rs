@@ -228,10 +228,10 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         sending: Duration::from_nanos(sending.at_ns),
         sending_cpu: (sending.thread - thread_before).cpu,
         sending_without_core: (sending.thread - thread_before).without_core,
-        longest_wait: Duration::from_nanos(phase.longest_wait_ns),
+        longest_wait: Duration::from_nanos(phase.totals.longest_wait_ns),
         // Left empty: `Merge` adds it up from the intervals.
         send_lag: TimeHistogram::default(),
-        streams: phase.streams.take_usage(),
+        streams: phase.totals.streams.take_usage(),
     });
     let _ = assignment.messages.send(ShardMessage::Done {
         shard,
@@ -274,7 +274,7 @@ async fn drive(
     }
     while !phase.borrow().is_done() {
         let alarm = phase.borrow().alarms.next();
-        let (is_over, is_stopped) = (phase.borrow().is_over(), phase.borrow().is_stopped);
+        let (is_over, is_stopped) = (phase.borrow().is_over(), phase.borrow().is_stopped());
         let next_look = credentials.next_look(&phase.borrow());
         tokio::select! {
             biased;
@@ -335,11 +335,11 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
             continue;
         }
         if let Some(next) = next.filter(|next| phase.borrow().may_doze(*next)) {
-            if phase.borrow().sends == written {
+            if phase.borrow().totals.sends == written {
                 thread::sleep(next.saturating_duration_since(Instant::now()));
                 call(&phase, Phase::release_after_doze);
             }
-            written = phase.borrow().sends;
+            written = phase.borrow().totals.sends;
             // The connections write their requests, and read the answers that have come.
             yield_now().await;
             continue;
@@ -356,13 +356,13 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
 /// The progress when the shard had sent its requests, and how long that took, in nanoseconds. One last answer may take another
 /// minute, which must not distort the rate or the CPU share.
 fn sending(phase: &Phase, plan: &PhasePlan, end: Progress) -> (Progress, u64) {
-    let closed = phase.closed.unwrap_or(end);
+    let closed = phase.progress_at_close().unwrap_or(end);
     let closed_ns = closed.at_ns.min(plan.duration.map_or(u64::MAX, as_ns));
     let is_replay = phase.feed.owns_arrivals();
     match plan.pace {
         Pace::Open { .. } if !is_replay => (closed, closed_ns),
         // A burst: most answers came after the last request had been sent.
-        _ if closed.answered < end.answered - closed.answered => (end, phase.last_answer_ns),
+        _ if closed.answered < end.answered - closed.answered => (end, phase.totals.last_answer_ns),
         _ if is_replay => (closed, closed_ns),
         // In a closed loop, assume that the requests still in flight took as long as the others on average.
         _ => {

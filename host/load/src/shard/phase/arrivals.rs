@@ -3,20 +3,108 @@
 use std::time::{Duration, Instant};
 
 use super::Phase;
-use crate::{request::SourceError, shard::feed::MAX_PREFETCH};
+use crate::{
+    pace::dispatch::Arrival,
+    request::SourceError,
+    shard::feed::{FetchedRequest, MAX_PREFETCH},
+};
 
 /// Pause before a source without requests is asked again, if there is no outcome in the meantime.
 const ASK_AGAIN: Duration = Duration::from_millis(1);
+/// A call of the source that takes no longer does not make a request late.
+const QUICK_CALL: Duration = Duration::from_millis(1);
+
+/// An arrival, with the request to send for it.
+pub(super) struct Claimed {
+    pub(super) fetched: FetchedRequest,
+    pub(super) arrival: Arrival,
+    pub(super) at: Instant,
+}
+
+/// What the release of arrivals waits for: a free client, or requests from the source.
+pub(super) struct PacerState {
+    /// True if an arrival is due and waits for a free client.
+    pub(super) needs_client: bool,
+    /// When the source was last asked for requests.
+    asked: Instant,
+    /// Since when requests have been ready. Arrivals that were due earlier had to wait for the source.
+    fed_since_ns: u64,
+}
+
+impl PacerState {
+    pub(super) fn new(start: Instant) -> Self {
+        Self {
+            needs_client: false,
+            asked: start,
+            fed_since_ns: 0,
+        }
+    }
+}
 
 impl Phase {
     /// Assigns due arrivals to free clients.
     pub(in crate::shard) fn release(&mut self) {
-        while let Some(&me) = self.idle.front()
+        while let Some(me) = self.clients.peek_idle()
             && let Some(claimed) = self.claim(me)
         {
-            self.idle.pop_front();
+            self.clients.pop_idle();
             self.start(me, claimed);
         }
+    }
+
+    /// Takes an arrival that is due, with a request to send for it. `longest_free` is the client that has been free for the
+    /// longest time.
+    pub(super) fn claim(&mut self, longest_free: u32) -> Option<Claimed> {
+        if self.is_over() {
+            return None;
+        }
+        let mut at = Instant::now();
+        let mut now_ns = self.clock.at_ns(at);
+        if !self
+            .dispatch
+            .is_due(now_ns, self.clients.idle_count() as u64)
+        {
+            self.close_if_exhausted();
+            return None;
+        }
+        if self.feed.is_empty() && !self.feed.is_over() {
+            let had_failed = self.feed.has_failed();
+            if !self.feed.is_dry() {
+                self.refill();
+                // In a closed loop, a request is due as soon as it can be sent, which is after the refill.
+                at = Instant::now();
+                now_ns = self.clock.at_ns(at);
+            }
+            // Few requests are kept of a source that reacts to outcomes, so clients that become free together have to ask for more.
+            let is_in_time = self.feed.wants_outcomes()
+                && !self.feed.is_empty()
+                && self.feed.last_call() < QUICK_CALL;
+            if !had_failed && !is_in_time {
+                self.recorder.counters.feed_starved += 1;
+            }
+        }
+        let Some(fetched) = self.feed.take() else {
+            self.close_if_exhausted();
+            return None;
+        };
+        let free_since_ns = self.clients.get(longest_free)?.free_since_ns;
+        let Some(mut arrival) = self.dispatch.take(now_ns, free_since_ns) else {
+            self.feed.untake(fetched);
+            return None;
+        };
+        let wait_ns = free_since_ns.saturating_sub(arrival.intended_ns);
+        self.totals.longest_wait_ns = self.totals.longest_wait_ns.max(wait_ns);
+        // Waiting for the source is counted as `feed_starved`, not as lag.
+        arrival.possible_ns = arrival.possible_ns.max(self.pacer.fed_since_ns);
+        if self.is_feed_low() {
+            self.signals.pacer.notify_one();
+        }
+        self.close_if_exhausted();
+        Some(Claimed {
+            fetched,
+            arrival,
+            at,
+        })
     }
 
     /// Sends the requests that are due and prefetches more. Must be called again at the returned time, or when signalled.
@@ -26,14 +114,14 @@ impl Phase {
             self.fail(error);
         }
         let now = Instant::now();
-        self.needs_client = self.idle.is_empty();
+        self.pacer.needs_client = self.clients.idle_count() == 0;
         let next_ns = self.dispatch.next_release_ns();
         let next = next_ns
-            .filter(|_| !self.needs_client)
+            .filter(|_| !self.pacer.needs_client)
             .filter(|_| !self.feed.is_empty())
             .map(|ns| self.clock.moment(ns));
         if self.feed.is_dry() {
-            let again = self.asked + ASK_AGAIN;
+            let again = self.pacer.asked + ASK_AGAIN;
             if now < again {
                 return Some(next.map_or(again, |next| next.min(again)));
             }
@@ -41,7 +129,7 @@ impl Phase {
             let replay = self.dispatch.replay_mut();
             let fetch_by = replay.and_then(|replay| self.feed.fetch_by_ns(replay));
             let fetch_by = fetch_by
-                .filter(|_| !self.needs_client)
+                .filter(|_| !self.pacer.needs_client)
                 .map(|ns| self.clock.moment(ns));
             if !self.is_feed_low() && fetch_by.is_none_or(|by| by > now) {
                 return next.into_iter().chain(fetch_by).min();
@@ -68,17 +156,17 @@ impl Phase {
         Ok(())
     }
 
-    pub(super) fn is_feed_low(&self) -> bool {
+    fn is_feed_low(&self) -> bool {
         self.feed.is_below(self.clients.len().min(MAX_PREFETCH))
     }
 
     /// Asks the source for more requests, and for more arrival times if it provides them.
-    pub(super) fn refill(&mut self) {
+    fn refill(&mut self) {
         let was_empty = self.feed.is_empty();
-        self.asked = Instant::now();
+        self.pacer.asked = Instant::now();
         let result = self.feed.refill();
         if was_empty && !self.feed.is_empty() {
-            self.fed_since_ns = self.clock.at_ns(Instant::now());
+            self.pacer.fed_since_ns = self.clock.at_ns(Instant::now());
         }
         if let Err(error) = result.and_then(|()| self.reschedule()) {
             self.fail(error);
@@ -93,7 +181,8 @@ impl Phase {
         while !replay.is_ended() && self.feed.needs_times(replay) {
             if !self.feed.schedule(replay)? {
                 // A source that reacts to outcomes may set the next time after one that is still to come.
-                let is_waiting = self.busy > 0 || replay.len() > 0 || self.feed.is_empty();
+                let is_waiting =
+                    self.clients.busy() > 0 || replay.len() > 0 || self.feed.is_empty();
                 if !(self.feed.wants_outcomes() && is_waiting) {
                     replay.end();
                 }

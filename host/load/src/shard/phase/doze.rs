@@ -54,22 +54,15 @@ impl Request {
 impl Phase {
     /// True if each busy client waits for an answer of its own connection, with at least this patience.
     pub(super) fn all_can_wait(&self, least: Patience) -> bool {
-        self.may_read_late
+        self.settings.may_read_late
             && has_kernel_times()
-            && self.in_flight == self.busy
-            && self.connections_in_use == self.busy
-            && self.by_patience[..least as usize]
-                .iter()
-                .all(|count| *count == 0)
+            && self.clients.all_can_wait(least)
             && !self.feed.wants_outcomes()
     }
 
     /// True if nothing needs the thread before the arrival that is due at `next`.
     pub(in crate::shard) fn may_doze(&self, next: Instant) -> bool {
-        let next_client = self
-            .idle
-            .front()
-            .and_then(|me| self.clients.get(*me as usize));
+        let next_client = self.clients.peek_idle().and_then(|me| self.clients.get(me));
         // After a GOAWAY that is heard late, a request would have to wait for the new connection.
         let is_steady =
             |client: &Client| client.connection.is_free() && !client.connection.has_seen_losses();
@@ -81,12 +74,12 @@ impl Phase {
 
     /// Assigns due arrivals to free clients whose connections have no unread answer: a second answer would take its timestamp.
     pub(in crate::shard) fn release_after_doze(&mut self) {
-        while let Some(&me) = self.idle.front()
-            && let Some(client) = self.clients.get(me as usize)
+        while let Some(me) = self.clients.peek_idle()
+            && let Some(client) = self.clients.get(me)
             && client.connection.in_flight.get() == 0
             && let Some(claimed) = self.claim(me)
         {
-            self.idle.pop_front();
+            self.clients.pop_idle();
             self.start(me, claimed);
         }
     }

@@ -10,7 +10,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Phase, State};
+use super::{Phase, State, lifecycle::Cutoff};
 use crate::{net::exchange::End, request::SourceError, shard::drain::Draining};
 
 /// Longest time to spend, at the end of a phase, on fetching the arrival times that were due by then.
@@ -34,8 +34,8 @@ impl Phase {
     }
 
     fn close(&mut self) {
-        self.recorder.counters.unanswered += u64::from(self.busy);
-        self.closed = Some(self.progress());
+        self.recorder.counters.unanswered += u64::from(self.clients.busy());
+        self.lifecycle.closed = Some(self.progress());
         self.drain(Draining::begin);
         self.end_last_watches();
         self.signals.pacer.notify_one();
@@ -44,14 +44,14 @@ impl Phase {
 
     /// Begins or shortens the wait for the last answers.
     fn drain(&mut self, change: impl FnOnce(&mut Draining, Instant)) {
-        change(&mut self.draining, Instant::now());
-        self.set_alarm(self.clients.len() as u32, self.draining.end());
+        change(&mut self.lifecycle.draining, Instant::now());
+        self.set_alarm(self.clients.len() as u32, self.lifecycle.draining.end());
     }
 
     pub(in crate::shard) fn time_is_up(&mut self) {
-        self.is_time_up = true;
+        self.lifecycle.cut_off(Cutoff::TimeUp);
         self.end();
-        for (me, client) in (0..).zip(&self.clients) {
+        for (me, client) in (0..).zip(self.clients.iter()) {
             if matches!(client.state, State::Holding(_)) {
                 self.alarms.set(me, Some(Instant::now()));
             }
@@ -77,14 +77,14 @@ impl Phase {
     }
 
     pub(in crate::shard) fn fail(&mut self, error: SourceError) {
-        self.failure.get_or_insert(error);
+        self.lifecycle.failure.get_or_insert(error);
         self.end();
         self.drain(Draining::cut_short);
-        self.all_shards.stop();
+        self.lifecycle.all_shards.stop();
     }
 
     pub(in crate::shard) fn stop(&mut self) {
-        self.is_stopped = true;
+        self.lifecycle.cut_off(Cutoff::Stopped);
         self.end();
         self.drain(Draining::cut_short);
         (0..self.clients.len() as u32).for_each(|me| self.end_wait(me));
@@ -102,9 +102,9 @@ impl Phase {
 
     /// Gives up the requests that have no answer at the end of the wait.
     pub(super) fn give_up_unanswered(&mut self, now: Instant) {
-        let holds_watches = self.draining.holds_watches(now);
+        let holds_watches = self.lifecycle.draining.holds_watches(now);
         for me in 0..self.clients.len() as u32 {
-            let state = self.clients.get(me as usize).map(|client| &client.state);
+            let state = self.clients.get(me).map(|client| &client.state);
             if !(holds_watches && matches!(state, Some(State::Holding(_)))) {
                 self.end_wait(me);
                 self.give_up(me, End::GivenUp);

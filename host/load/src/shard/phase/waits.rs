@@ -17,7 +17,7 @@ impl Phase {
 
     /// Starts the deadline of a request. It first covers the wait for a stream, and starts anew when the request is sent.
     pub(super) fn start_deadline(&mut self, me: u32, now: Instant) {
-        let client = self.clients.get(me as usize);
+        let client = self.clients.get(me);
         let deadline = client.and_then(|client| client.request.as_ref()?.deadline);
         let end = deadline.and_then(|deadline| now.checked_add(deadline));
         self.set_alarm(me, end);
@@ -25,7 +25,7 @@ impl Phase {
 
     /// Holds a watch open after its response headers have arrived.
     pub(super) fn hold(&mut self, me: u32) {
-        let Some(client) = self.clients.get_mut(me as usize) else {
+        let Some(client) = self.clients.get_mut(me) else {
             return;
         };
         let wanted = client.request.as_ref().and_then(Request::hold);
@@ -33,12 +33,12 @@ impl Phase {
             && let State::Sent(stream) = self.enter(me, State::Idle)
         {
             self.enter(me, State::Holding(stream));
-            if let Some(Client { connection, .. }) = self.clients.get(me as usize) {
+            if let Some(Client { connection, .. }) = self.clients.get(me) {
                 // Held watches do not count as in flight.
-                self.streams.is_exhausted_by_watches |=
+                self.totals.streams.is_exhausted_by_watches |=
                     connection.in_flight.get() == 0 && connection.is_at_stream_limit();
             }
-            let hold = if self.is_stopped || self.is_time_up {
+            let hold = if self.lifecycle.is_cut_off() {
                 Duration::ZERO
             } else {
                 hold
@@ -46,7 +46,7 @@ impl Phase {
             self.set_alarm(me, Instant::now().checked_add(hold));
             self.check_free_clients();
             // The phase is closed just before its last request is sent, which may be this watch.
-            self.has_ended_watches = false;
+            self.lifecycle.has_ended_watches = false;
             self.end_last_watches();
         }
     }
@@ -55,7 +55,11 @@ impl Phase {
     fn check_free_clients(&mut self) {
         // The source may have said only after its last request that it has no more.
         self.close_if_exhausted();
-        if !self.ends_by_count || self.is_over() || self.in_flight > 0 || !self.idle.is_empty() {
+        if !self.settings.ends_by_count
+            || self.is_over()
+            || self.clients.in_flight() > 0
+            || self.clients.idle_count() > 0
+        {
             return;
         }
         let holds = |client: &Client| {
@@ -78,10 +82,10 @@ impl Phase {
     /// Ends the watches that are held as long as the load goes on, if there is nothing else to wait for.
     pub(super) fn end_last_watches(&mut self) {
         let now = Instant::now();
-        if self.has_ended_watches
+        if self.lifecycle.has_ended_watches
             || !self.is_over()
-            || self.in_flight > 0
-            || self.draining.holds_watches(now)
+            || self.clients.in_flight() > 0
+            || self.lifecycle.draining.holds_watches(now)
         {
             return;
         }
@@ -89,8 +93,8 @@ impl Phase {
         if self.clients.iter().any(is_waiting) {
             return;
         }
-        self.has_ended_watches = true;
-        for (me, client) in (0..).zip(&self.clients) {
+        self.lifecycle.has_ended_watches = true;
+        for (me, client) in (0..).zip(self.clients.iter()) {
             let request = client.request.as_ref();
             if request.is_some_and(Request::is_of_whole_load) {
                 self.alarms.set(me, Some(now));
@@ -103,7 +107,7 @@ impl Phase {
     pub(in crate::shard) fn ring(&mut self) {
         let now = Instant::now();
         while let Some(me) = self.alarms.take_due(now) {
-            let Some(client) = self.clients.get_mut(me as usize) else {
+            let Some(client) = self.clients.get_mut(me) else {
                 self.give_up_unanswered(now);
                 continue;
             };
@@ -152,7 +156,7 @@ impl Phase {
         if let Some(exchange) = exchange {
             return self.finish(me, exchange.complete(why, Instant::now()));
         }
-        let Some(client) = self.clients.get(me as usize) else {
+        let Some(client) = self.clients.get(me) else {
             return;
         };
         client.connection.leave(me);

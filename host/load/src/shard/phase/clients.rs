@@ -1,0 +1,168 @@
+//! The clients of a phase, and the counters that summarise their states.
+
+use std::{collections::VecDeque, mem, rc::Rc, time::Instant};
+
+use super::{doze::Patience, request::Request};
+use crate::net::{
+    connection::{Connection, OpenStream},
+    exchange::Completion,
+};
+
+/// A client, which sends one request at a time.
+pub(super) struct Client {
+    pub(super) connection: Rc<Connection>,
+    pub(super) request: Option<Request>,
+    pub(super) state: State,
+    /// When the client's last request ended.
+    pub(super) free_since_ns: u64,
+}
+
+/// What a client is waiting for.
+#[derive(Default)]
+pub(super) enum State {
+    /// Free, and waiting for an arrival.
+    #[default]
+    Idle,
+    /// Waiting for a stream on its connection.
+    Queued,
+    /// Waiting for the answer.
+    Sent(OpenStream),
+    /// Holding a watch open until its time is over.
+    Holding(OpenStream),
+    /// Waiting to retry, after the pause that the server asked for. If the phase ends first, `answer` is recorded.
+    Paused { since: Instant, answer: Completion },
+}
+
+/// All clients of a shard, addressed by index.
+///
+/// The counters stay correct only if requests are added and removed with [`Self::assign`] and [`Self::take_request`], and states
+/// are changed with [`Self::set_state`].
+pub(super) struct ClientPool {
+    clients: Vec<Client>,
+    /// Free clients, starting with the one that has been free for the longest time.
+    idle: VecDeque<u32>,
+    /// Number of clients that are handling a request.
+    busy: u32,
+    /// Number of clients that are waiting for an answer.
+    in_flight: u32,
+    /// Number of connections on which a client is waiting for an answer.
+    connections_in_use: u32,
+    /// Number of requests being handled, for each [`Patience`].
+    by_patience: [u32; 3],
+}
+
+impl ClientPool {
+    /// Creates one idle client for each entry of `connections`.
+    pub(super) fn new(connections: Vec<Rc<Connection>>) -> Self {
+        let clients: Vec<Client> = connections
+            .into_iter()
+            .map(|connection| Client {
+                connection,
+                request: None,
+                state: State::Idle,
+                free_since_ns: 0,
+            })
+            .collect();
+        Self {
+            idle: (0..clients.len() as u32).collect(),
+            clients,
+            busy: 0,
+            in_flight: 0,
+            connections_in_use: 0,
+            by_patience: [0; 3],
+        }
+    }
+
+    pub(super) fn len(&self) -> usize {
+        self.clients.len()
+    }
+
+    pub(super) fn get(&self, index: u32) -> Option<&Client> {
+        self.clients.get(index as usize)
+    }
+
+    pub(super) fn get_mut(&mut self, index: u32) -> Option<&mut Client> {
+        self.clients.get_mut(index as usize)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &Client> {
+        self.clients.iter()
+    }
+
+    pub(super) fn busy(&self) -> u32 {
+        self.busy
+    }
+
+    pub(super) fn in_flight(&self) -> u32 {
+        self.in_flight
+    }
+
+    pub(super) fn connections_in_use(&self) -> u32 {
+        self.connections_in_use
+    }
+
+    pub(super) fn idle_count(&self) -> usize {
+        self.idle.len()
+    }
+
+    /// The client that has been idle for the longest time.
+    pub(super) fn peek_idle(&self) -> Option<u32> {
+        self.idle.front().copied()
+    }
+
+    /// Removes the client that [`Self::peek_idle`] returns from the idle queue.
+    pub(super) fn pop_idle(&mut self) {
+        self.idle.pop_front();
+    }
+
+    pub(super) fn push_idle(&mut self, index: u32) {
+        self.idle.push_back(index);
+    }
+
+    /// Assigns a request to a client that has none.
+    pub(super) fn assign(&mut self, index: u32, request: Request) {
+        if let Some(client) = self.clients.get_mut(index as usize) {
+            let request = client.request.insert(request);
+            self.by_patience[request.patience as usize] += 1;
+            self.busy += 1;
+        }
+    }
+
+    /// Removes a finished request from its client.
+    pub(super) fn take_request(&mut self, index: u32) -> Option<Request> {
+        let request = self.get_mut(index)?.request.take()?;
+        self.busy -= 1;
+        self.by_patience[request.patience as usize] -= 1;
+        Some(request)
+    }
+
+    pub(super) fn set_free_since(&mut self, index: u32, at_ns: u64) {
+        if let Some(client) = self.get_mut(index) {
+            client.free_since_ns = at_ns;
+        }
+    }
+
+    /// Sets the state of a client and returns the previous state, or `None` if the client does not exist.
+    pub(super) fn set_state(&mut self, index: u32, state: State) -> Option<State> {
+        let client = self.clients.get_mut(index as usize)?;
+        let is_in_flight = |state: &State| u32::from(matches!(state, State::Sent(_)));
+        let added = is_in_flight(&state);
+        let before = mem::replace(&mut client.state, state);
+        let removed = is_in_flight(&before);
+        self.in_flight = self.in_flight + added - removed;
+        let on_connection = &client.connection.in_flight;
+        let was_in_use = on_connection.replace(on_connection.get() + added - removed) > 0;
+        self.connections_in_use += u32::from(on_connection.get() > 0);
+        self.connections_in_use -= u32::from(was_in_use);
+        Some(before)
+    }
+
+    /// True if every current request is in flight, is alone on its connection, and has at least this patience.
+    pub(super) fn all_can_wait(&self, least: Patience) -> bool {
+        self.in_flight == self.busy
+            && self.connections_in_use == self.busy
+            && self.by_patience[..least as usize]
+                .iter()
+                .all(|count| *count == 0)
+    }
+}

@@ -1,0 +1,57 @@
+//! How far a phase has advanced towards its end. The transitions are in [`super::end`].
+
+use super::Progress;
+use crate::{request::SourceError, shard::drain::Draining, stop::Stop};
+
+/// Whether a phase has been cut off. The value only advances, in the order of the variants.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Cutoff {
+    /// Watches are held open and requests are retried.
+    None,
+    /// The planned duration has elapsed. Watches are closed; requests are still retried.
+    TimeUp,
+    /// The phase was stopped. Watches are closed and no request is retried.
+    Stopped,
+}
+
+/// The state that decides when and how a phase ends.
+pub(super) struct Lifecycle {
+    /// The progress when the last request was handed to a client.
+    pub(super) closed: Option<Progress>,
+    cutoff: Cutoff,
+    pub(super) draining: Draining,
+    /// True if the watches that were held as long as the load went on have been told to end.
+    pub(super) has_ended_watches: bool,
+    pub(super) failure: Option<SourceError>,
+    /// Ends the phase on all shards if this shard fails, because the other shards alone would send a smaller load than was
+    /// asked for.
+    pub(super) all_shards: Stop,
+    pub(super) has_panicked: bool,
+}
+
+impl Lifecycle {
+    pub(super) fn new(draining: Draining, all_shards: Stop) -> Self {
+        Self {
+            closed: None,
+            cutoff: Cutoff::None,
+            draining,
+            has_ended_watches: false,
+            failure: None,
+            all_shards,
+            has_panicked: false,
+        }
+    }
+
+    /// Advances to `cutoff`. A stopped phase stays stopped when its duration elapses.
+    pub(super) fn cut_off(&mut self, cutoff: Cutoff) {
+        self.cutoff = self.cutoff.max(cutoff);
+    }
+
+    pub(super) fn is_cut_off(&self) -> bool {
+        self.cutoff != Cutoff::None
+    }
+
+    pub(super) fn is_stopped(&self) -> bool {
+        self.cutoff == Cutoff::Stopped
+    }
+}
