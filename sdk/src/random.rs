@@ -4,6 +4,8 @@
 //! through SplitMix64, both after the public-domain reference code of D. Blackman and S. Vigna
 //! (<https://prng.di.unimi.it>). Do not use it for secrets.
 
+use kperf_splitmix::SplitMix64;
+
 use crate::batch::Part;
 
 const ALPHANUMERIC: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
@@ -12,15 +14,6 @@ const ALPHANUMERIC: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRST
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Random {
     state: [u64; 4],
-}
-
-/// One step of SplitMix64, which turns even similar states into very different words.
-fn split_mix(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 /// A 64-bit digest of `bytes` (FNV-1a), for distinguishing streams and names. Do not use it for hash tables that an
@@ -40,13 +33,12 @@ impl Random {
     /// The random numbers for several words, for example seed, shard and the digest of a name. The order of the words
     /// matters.
     pub fn of(words: &[u64]) -> Self {
-        let mut mix = 0;
-        for word in words {
-            mix ^= word;
-            mix = split_mix(&mut mix);
-        }
+        let seed = words
+            .iter()
+            .fold(0, |seed, word| SplitMix64::new(seed ^ word).next_u64());
+        let mut seeder = SplitMix64::new(seed);
         // SplitMix64 never yields four zeros in a row, the one state xoshiro256** must not have.
-        let state = std::array::from_fn(|_| split_mix(&mut mix));
+        let state = std::array::from_fn(|_| seeder.next_u64());
         Self { state }
     }
 

@@ -4,6 +4,8 @@
 
 use std::collections::BTreeMap;
 
+use kperf_splitmix::{GOLDEN_GAMMA, SplitMix64};
+
 use crate::request::{Batch, ExchangeKind, Outcomes, Source, SourceError, Template};
 
 pub struct Mix {
@@ -95,7 +97,7 @@ impl Mix {
             entries,
             templates,
             tickets,
-            random: SplitMix64(seed ^ (u64::from(shard) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+            random: SplitMix64::new(seed ^ (u64::from(shard) + 1).wrapping_mul(GOLDEN_GAMMA)),
             owed: None,
             is_done: false,
         })
@@ -267,24 +269,6 @@ impl Source for Mix {
             [only] => only.source.schedule(limit),
             _ => Ok(Vec::new()),
         }
-    }
-}
-
-/// The SplitMix64 generator (Steele, Lea and Flood): eight bytes of state, and the same sequence on every machine.
-struct SplitMix64(u64);
-
-impl SplitMix64 {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut z = self.0;
-        z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        z ^ (z >> 31)
-    }
-
-    /// A random number below `bound`. It is biased by less than 2^-32 for shares, as the high bits are taken.
-    fn below(&mut self, bound: u64) -> u64 {
-        ((u128::from(self.next()) * u128::from(bound)) >> 64) as u64
     }
 }
 

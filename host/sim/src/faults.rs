@@ -28,6 +28,7 @@ use std::{
 };
 
 use kperf_formats::go_duration;
+use kperf_splitmix::SplitMix64;
 use parking_lot::RwLock;
 
 /// The faults of the server, and how often they occur. By default there are none.
@@ -357,10 +358,7 @@ fn unit(random: u64) -> f64 {
 
 /// The final mixing step of SplitMix64: cheap, and all bits of the result depend on all bits of `n`.
 pub(crate) fn mix(n: u64) -> u64 {
-    let mut z = n.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
+    SplitMix64::new(n).next_u64()
 }
 
 #[cfg(test)]

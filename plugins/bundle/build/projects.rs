@@ -19,7 +19,7 @@ type Files = BTreeMap<String, Value>;
 pub(crate) fn all(root: &Path) -> Result<BTreeMap<String, Files>> {
     let mut all = BTreeMap::new();
     let mut sdk = Files::new();
-    for part in ["Cargo.toml", "src", "report"] {
+    for part in ["Cargo.toml", "src", "report", "splitmix"] {
         collect(&root.join("sdk").join(part), part, &mut sdk)?;
     }
     all.insert("sdk".to_owned(), sdk);

@@ -2,10 +2,7 @@ use super::*;
 
 #[test]
 fn reference_vectors() {
-    // SplitMix64 from state 0, and xoshiro256** from state {1, 2, 3, 4}: the reference code's output.
-    let mut state = 0;
-    assert_eq!(split_mix(&mut state), 0xe220_a839_7b1d_cdaf);
-    assert_eq!(split_mix(&mut state), 0x6e78_9e6a_a1b9_65f4);
+    // xoshiro256** from state {1, 2, 3, 4}: the reference code's output.
     let mut random = Random {
         state: [1, 2, 3, 4],
     };
@@ -78,5 +75,18 @@ fn alphanumeric_is_exact_and_uses_all_letters() {
     assert!(
         counts.iter().all(|&n| (9_500..=10_500).contains(&n)),
         "{counts:?}"
+    );
+}
+
+#[test]
+fn seeding_is_stable() {
+    assert_eq!(
+        Random::of(&[7, 3]).state,
+        [
+            0x9c1b_0b5b_3e06_cf11,
+            0xe7aa_ae83_73ac_3545,
+            0x57c5_ca26_dfd8_5788,
+            0xd316_3284_38cf_5fda
+        ]
     );
 }

@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use kperf_cluster::access::{gate::Access, grant::Grant};
+use kperf_splitmix::{GOLDEN_GAMMA, mix64};
 use serde::{Deserialize, Serialize};
 
 /// Name and version of the file's format.
@@ -96,12 +97,8 @@ impl Plan {
     /// The seed of one runner. It is different for each runner, the same in each repetition, and below 2^53.
     pub fn seed_of(&self, runner: u32) -> u64 {
         // One step of SplitMix64, so that neighbouring runners have unrelated seeds.
-        let mut mixed = self
-            .seed
-            .wrapping_add(u64::from(runner).wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        (mixed ^ (mixed >> 31)) & ((1 << 53) - 1)
+        let offset = u64::from(runner).wrapping_mul(GOLDEN_GAMMA);
+        mix64(self.seed.wrapping_add(offset)) & ((1 << 53) - 1)
     }
 }
 
@@ -114,6 +111,7 @@ mod tests {
         let plan = Plan::new("g", "r", 1000, 7);
         let mut seeds: Vec<u64> = (0..1000).map(|runner| plan.seed_of(runner)).collect();
         assert_eq!(plan.seed_of(3), seeds[3]);
+        assert_eq!(seeds[3], 6_826_321_073_220_098);
         assert!(seeds.iter().all(|seed| *seed < 1 << 53));
         seeds.sort_unstable();
         seeds.dedup();

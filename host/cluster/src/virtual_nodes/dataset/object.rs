@@ -1,6 +1,7 @@
 //! A member of a set as an object.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
+use kperf_splitmix::SplitMix64;
 use serde_json::{Value, json};
 
 use super::{DataKind, DataSpec};
@@ -95,17 +96,18 @@ fn on_virtual_nodes() -> Value {
 fn letters(spec: &DataSpec, index: u64) -> String {
     const ALPHABET: &[u8; 64] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijkl";
     // FNV-1a: the same on every machine.
-    let mut state = spec
+    let seed = spec
         .name
         .bytes()
         .chain(index.to_le_bytes())
         .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)
         });
+    let mut random = SplitMix64::new(seed);
     let size = usize::try_from(spec.size).unwrap_or_default();
     let mut text = String::with_capacity(size);
     while text.len() < size {
-        let mut bits = splitmix(&mut state);
+        let mut bits = random.next_u64();
         // Ten letters of six bits.
         for _ in 0..10.min(size - text.len()) {
             text.push(char::from(ALPHABET[usize::from(bits as u8 & 63)]));
@@ -113,14 +115,6 @@ fn letters(spec: &DataSpec, index: u64) -> String {
         }
     }
     text
-}
-
-fn splitmix(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    let mut z = *state;
-    z = (z ^ (z >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    z = (z ^ (z >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    z ^ (z >> 31)
 }
 
 #[cfg(test)]

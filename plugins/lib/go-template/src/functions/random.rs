@@ -1,25 +1,18 @@
 //! Random numbers that depend only on their seed.
 
+use kperf_splitmix::SplitMix64;
+
 /// A SplitMix64 generator: small, and good enough to vary a workload.
-pub(super) struct Random(u64);
+pub(super) struct Random(SplitMix64);
 
 impl Random {
     pub(super) fn new(seed: u64) -> Self {
-        Self(seed)
-    }
-
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mut mixed = self.0;
-        mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        Self(SplitMix64::new(seed))
     }
 
     /// A number from 0 to `count - 1`, all equally likely.
     pub(super) fn below(&mut self, count: u64) -> u64 {
-        let wide = u128::from(self.next()) * u128::from(count);
-        u64::try_from(wide >> 64).unwrap_or(0)
+        self.0.below(count)
     }
 
     pub(super) fn text(&mut self, length: usize) -> String {
