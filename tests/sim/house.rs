@@ -66,12 +66,73 @@ fn each_room_keeps_to_its_own() {
     ] {
         assert_eq!(strangers(word, allowed), Vec::<PathBuf>::new(), "{word}");
     }
-    for room in ["load", "request", "results", "text"] {
+    for room in ["load", "request", "results", "../sdk/text"] {
         let manifest = fs::read_to_string(host().join(room).join("Cargo.toml")).unwrap();
         for word in ["kube", "kperf-cluster", "kperf-runtime", "clap"] {
             let needs = |line: &str| line.starts_with(word);
             assert!(!manifest.lines().any(needs), "host/{room} needs {word}");
         }
+    }
+}
+
+/// Directories of the workspace crates that a manifest depends on, without dev-dependencies.
+fn local_dependencies(manifest: &Path, text: &str) -> Vec<PathBuf> {
+    let root = host().join("..");
+    let workspace = fs::read_to_string(root.join("Cargo.toml")).unwrap();
+    let path_value = |line: &str| {
+        Some(
+            line.split_once("path = \"")?
+                .1
+                .split_once('"')?
+                .0
+                .to_owned(),
+        )
+    };
+    let mut directories = Vec::new();
+    let mut in_dependencies = false;
+    for line in text.lines() {
+        if line.starts_with('[') {
+            in_dependencies = line.contains("dependencies") && !line.contains("dev-dependencies");
+        } else if in_dependencies {
+            let key = format!("{} = ", line.split(['.', ' ']).next().unwrap());
+            let inherited = workspace.lines().find(|entry| entry.starts_with(&key));
+            directories.extend(inherited.and_then(path_value).map(|path| root.join(path)));
+            directories.extend(path_value(line).map(|path| manifest.with_file_name(path)));
+        }
+    }
+    directories
+        .iter()
+        .map(|directory| directory.canonicalize().unwrap())
+        .collect()
+}
+
+/// Shared libraries belong in `sdk/`. Dev-dependencies are exempt: tests of `host/network` call the tool plugins natively.
+#[test]
+fn host_and_plugins_share_libraries_only_through_sdk() {
+    let root = host().join("..").canonicalize().unwrap();
+    for (layer, forbidden) in [
+        ("host", &["plugins/lib"][..]),
+        ("plugins", &["host"]),
+        ("sdk", &["host", "plugins"]),
+    ] {
+        let mut checked = 0;
+        for (manifest, text) in sources(&root.join(layer)) {
+            if !manifest.ends_with("Cargo.toml") {
+                continue;
+            }
+            for dependency in local_dependencies(&manifest, &text) {
+                checked += 1;
+                assert!(
+                    !forbidden
+                        .iter()
+                        .any(|directory| dependency.starts_with(root.join(directory))),
+                    "{} depends on {}",
+                    manifest.display(),
+                    dependency.display()
+                );
+            }
+        }
+        assert!(checked > 0, "no dependencies found in {layer}");
     }
 }
 
