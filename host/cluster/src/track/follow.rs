@@ -5,6 +5,8 @@
 //!   ▲        ├─ 410, or refuses to go on ──► list
 //!   └────────┴─ anything else ──► wait a little, watch from the last revision
 //! ```
+//!
+//! [`State`] documents each step and its transitions.
 
 use std::{
     pin::pin,
@@ -48,6 +50,51 @@ const FUTILE_ANSWERS: u32 = 5;
 /// Most bytes that are read of an error.
 const MAX_STATUS_BYTES: usize = 64 * 1024;
 
+/// The state of a [`Follower`], which determines its next request.
+///
+/// After a failure, the follower backs off and retries in the same state, unless the failure invalidates the resource version:
+/// a 410, or [`FUTILE_ANSWERS`] unusable responses in a row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum State {
+    /// No list has completed yet. A complete list leads to `InitialWatch`.
+    InitialList,
+    /// A list has completed, but no watch has been established yet. An established watch makes the tracker ready and leads to
+    /// `Watching`. An invalid resource version leads to `InitialRelist`.
+    InitialWatch,
+    /// The resource version became invalid before the tracker was ready. The listed objects still count as initial objects. A
+    /// complete list leads to `InitialWatch`.
+    InitialRelist,
+    /// The tracker is ready. A watch that ends is resumed from the last resource version. An invalid resource version leads to
+    /// `Relist`.
+    Watching,
+    /// The tracker is ready, but may have missed events, so it lists all objects again. A complete list leads to `Watching`.
+    Relist,
+}
+
+impl State {
+    /// True once the first watch has been established.
+    fn is_ready(self) -> bool {
+        matches!(self, Self::Watching | Self::Relist)
+    }
+
+    /// The next state after a complete list.
+    fn after_list(self) -> Self {
+        match self {
+            Self::InitialList | Self::InitialWatch | Self::InitialRelist => Self::InitialWatch,
+            Self::Watching | Self::Relist => Self::Watching,
+        }
+    }
+
+    /// The next state after the resource version became invalid.
+    fn after_invalid_version(self) -> Self {
+        match self {
+            Self::InitialList => Self::InitialList,
+            Self::InitialWatch | Self::InitialRelist => Self::InitialRelist,
+            Self::Watching | Self::Relist => Self::Relist,
+        }
+    }
+}
+
 enum Failure {
     /// The tracker cannot go on.
     Ends(TrackError),
@@ -68,8 +115,7 @@ pub(crate) struct Follower {
     shared: Arc<Shared>,
     epoch: Instant,
     backoff: Backoff,
-    ready: bool,
-    listed: bool,
+    state: State,
     refused_since: Option<Instant>,
     futile_answers: u32,
     /// No event was missed up to this moment.
@@ -93,8 +139,7 @@ impl Follower {
             options,
             shared,
             epoch,
-            ready: false,
-            listed: false,
+            state: State::InitialList,
             refused_since: None,
             futile_answers: 0,
             away_since: epoch,
@@ -103,35 +148,30 @@ impl Follower {
 
     /// Follows until the tracker cannot go on, and returns why.
     pub(crate) async fn run(mut self) -> TrackError {
-        let mut has_revision = false;
         loop {
-            let step = if has_revision {
-                self.watch().await
-            } else {
-                self.list().await
+            let step = match self.state {
+                State::InitialList | State::InitialRelist | State::Relist => self.list().await,
+                State::InitialWatch | State::Watching => self.watch().await,
             };
             let (reason, wish) = match step {
-                Ok(()) => {
-                    has_revision = true;
-                    continue;
-                }
+                Ok(()) => continue,
                 Err(Failure::Ends(error)) => return error,
                 Err(Failure::Refused(error)) => {
                     let since = *self.refused_since.get_or_insert_with(Instant::now);
-                    if !self.ready || since.elapsed() >= self.options.refusal_grace {
+                    if !self.state.is_ready() || since.elapsed() >= self.options.refusal_grace {
                         return error;
                     }
                     (error.to_string(), None)
                 }
                 Err(Failure::Expired(reason)) => {
-                    has_revision = false;
+                    self.state = self.state.after_invalid_version();
                     (reason, None)
                 }
                 Err(Failure::Answer(reason, wish)) => {
                     self.futile_answers += 1;
                     if self.futile_answers >= FUTILE_ANSWERS {
                         self.futile_answers = 0;
-                        has_revision = false;
+                        self.state = self.state.after_invalid_version();
                     }
                     (reason, wish)
                 }
@@ -153,7 +193,7 @@ impl Follower {
 
     /// Enters all objects that exist.
     async fn list(&mut self) -> Result<(), Failure> {
-        let origin = if self.ready {
+        let origin = if self.state.is_ready() {
             Origin::Relist
         } else {
             Origin::Initial
@@ -173,8 +213,8 @@ impl Follower {
             };
             if meta.next.is_empty() {
                 ledger.end_list(meta.resource_version, self.nanos(stamp));
-                ledger.counts.relists += u64::from(self.listed);
-                self.listed = true;
+                ledger.counts.relists += u64::from(self.state != State::InitialList);
+                self.state = self.state.after_list();
                 self.away_since = stamp;
                 self.refused_since = None;
                 self.shared.publish(&ledger);
@@ -219,7 +259,8 @@ impl Follower {
         // A server that does not end the watch by itself gets half a minute more.
         let ends = opened + Duration::from_secs(seconds) + Duration::from_secs(30);
         let gap = self
-            .ready
+            .state
+            .is_ready()
             .then(|| opened.saturating_duration_since(self.away_since));
         if let Some(gap) = gap {
             tracing::debug!(track = self.name, ?gap, version, "watches again");
@@ -314,10 +355,10 @@ impl Follower {
     }
 
     fn opened(&mut self) {
-        if self.ready {
+        if self.state.is_ready() {
             self.shared.count(|counts| counts.reconnects += 1);
         } else {
-            self.ready = true;
+            self.state = State::Watching;
             self.shared
                 .published
                 .send_modify(|published| published.ready = true);
