@@ -67,6 +67,9 @@ pub use crate::bindings::kperf::benchmark::{
 use crate::bindings::kperf::core::vocabulary::PluginInfo;
 use crate::failure::{Failure, find_label};
 use crate::identity::{Identity, describe};
+use crate::report::EndState;
+
+pub mod findings;
 
 /// The clocks from which latencies can be computed.
 pub mod clock {
@@ -86,7 +89,9 @@ pub mod prelude {
     pub use super::tracking::{
         Check, Latency, Milestone, Stamp, Tracked, Tracker, TrackerCounts, TrackerOptions,
     };
-    pub use super::{Benchmark, RunContext, Verdict, clock, load, nodes, prometheus, run, servers};
+    pub use super::{
+        Benchmark, RunContext, Verdict, clock, findings, load, nodes, prometheus, run, servers,
+    };
     pub use crate::config::NoConfig;
     pub use crate::failure::{Failure, Label};
     #[doc(no_inline)]
@@ -399,6 +404,20 @@ impl BulkOutcome {
             return 0.0;
         }
         self.succeeded as f64 * 1e9 / self.length_ns as f64
+    }
+}
+
+impl load::Outcome {
+    /// How the load ended; `None` if `ended` has an unknown value.
+    #[must_use]
+    pub fn end_state(&self) -> Option<EndState> {
+        EndState::parse(&self.ended)
+    }
+
+    /// True if the load ended as planned.
+    #[must_use]
+    pub fn is_completed(&self) -> bool {
+        self.end_state() == Some(EndState::Completed)
     }
 }
 

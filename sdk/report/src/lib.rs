@@ -10,15 +10,17 @@
 
 mod histogram;
 mod run;
+mod status;
 
 use std::collections::BTreeMap;
 
 pub use histogram::{Histogram, Quantile, Quantiles};
 pub use run::{
     Answer, Distribution, Document, Finding, Metric, Milestone, ObjectTable, Plugin, Report,
-    SCHEMA, Threshold, more_is_better,
+    SCHEMA, SIMULATOR_KEY, Threshold, more_is_better,
 };
 use serde::{Deserialize, Serialize};
+pub use status::{EndState, LoadGeneratorStatus, Outcome, Severity};
 
 /// Texts by name, sorted by name.
 pub type Labels = BTreeMap<String, String>;
@@ -156,6 +158,18 @@ impl Series {
 }
 
 impl Phase {
+    /// How the phase ended; `None` if `ended` has an unknown value.
+    #[must_use]
+    pub fn end_state(&self) -> Option<EndState> {
+        EndState::parse(&self.ended)
+    }
+
+    /// True if the phase ended as planned.
+    #[must_use]
+    pub fn is_completed(&self) -> bool {
+        self.end_state() == Some(EndState::Completed)
+    }
+
     /// Value of a counter by name; 0 if there is none.
     #[must_use]
     pub fn counter(&self, name: &str) -> u64 {

@@ -2,10 +2,15 @@
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-use crate::{Histogram, Interval, Labels, Phase, Series};
+use crate::{
+    EndState, Histogram, Interval, Labels, LoadGeneratorStatus, Outcome, Phase, Series, Severity,
+};
 
 /// Name and version of the format; [`Report::schema`] has it.
 pub const SCHEMA: &str = "kperf-host/report/v1";
+
+/// Key in [`Report::environment`] that is present, with the value `true`, if the target was the simulator.
+pub const SIMULATOR_KEY: &str = "simulator";
 
 /// Everything that one run measured. The names in `labels`, `settings`, `environment`, `counters`, `errors` and of
 /// metrics are not a fixed set: a later host may add some.
@@ -208,6 +213,21 @@ pub struct Plugin {
 }
 
 impl Answer {
+    /// Creates the result of a run.
+    #[must_use]
+    pub fn new(outcome: Outcome, message: impl Into<String>) -> Self {
+        Self {
+            outcome: outcome.to_string(),
+            message: message.into(),
+        }
+    }
+
+    /// The outcome; `None` if `outcome` is empty or has an unknown value.
+    #[must_use]
+    pub fn outcome(&self) -> Option<Outcome> {
+        Outcome::parse(&self.outcome)
+    }
+
     /// True if the run was not judged yet.
     #[must_use]
     pub fn is_empty(&self) -> bool {
@@ -224,6 +244,42 @@ impl Finding {
             code: code.to_owned(),
             message: message.into(),
         }
+    }
+
+    /// Creates a finding with the given severity.
+    #[must_use]
+    pub fn with_severity(severity: Severity, code: &str, message: impl Into<String>) -> Self {
+        Self::new(severity.as_str(), code, message)
+    }
+
+    /// Creates an informational finding.
+    #[must_use]
+    pub fn info(code: &str, message: impl Into<String>) -> Self {
+        Self::with_severity(Severity::Info, code, message)
+    }
+
+    /// Creates a warning.
+    #[must_use]
+    pub fn warning(code: &str, message: impl Into<String>) -> Self {
+        Self::with_severity(Severity::Warning, code, message)
+    }
+
+    /// Creates an error.
+    #[must_use]
+    pub fn error(code: &str, message: impl Into<String>) -> Self {
+        Self::with_severity(Severity::Error, code, message)
+    }
+
+    /// The severity; `None` if `severity` has an unknown value.
+    #[must_use]
+    pub fn severity(&self) -> Option<Severity> {
+        Severity::parse(&self.severity)
+    }
+
+    /// True if the severity is [`Severity::Error`].
+    #[must_use]
+    pub fn is_error(&self) -> bool {
+        self.severity() == Some(Severity::Error)
     }
 }
 
@@ -255,6 +311,24 @@ impl Distribution {
 }
 
 impl Report {
+    /// How the run ended; `None` if `ended` has an unknown value.
+    #[must_use]
+    pub fn end_state(&self) -> Option<EndState> {
+        EndState::parse(&self.ended)
+    }
+
+    /// True if the run ended as planned.
+    #[must_use]
+    pub fn is_completed(&self) -> bool {
+        self.end_state() == Some(EndState::Completed)
+    }
+
+    /// The result of the load generator's self-check; `None` if `verdict` has an unknown value.
+    #[must_use]
+    pub fn load_generator_status(&self) -> Option<LoadGeneratorStatus> {
+        LoadGeneratorStatus::parse(&self.verdict)
+    }
+
     /// Value of one of the user's labels by name.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {
@@ -265,6 +339,10 @@ impl Report {
     /// number is that of a real server.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
+        if self.environment.contains_key(SIMULATOR_KEY) {
+            return true;
+        }
+        // Older reports lack the key, and name the simulator only in the description of the target.
         let target = self.environment.get("target").map_or("", String::as_str);
         let names = ["the simulator in this process", "context \"kperf-sim\""];
         names.iter().any(|name| target.contains(name))
@@ -274,7 +352,7 @@ impl Report {
     /// times are then too short, but the load generator was not the limit.
     #[must_use]
     pub fn is_server_behind(&self) -> bool {
-        let errors = self.findings.iter().filter(|one| one.severity == "error");
+        let errors = self.findings.iter().filter(|one| one.is_error());
         let codes = errors.map(|one| one.code.as_str());
         let codes: Vec<&str> = codes
             .filter(|code| code.starts_with("self-check/"))

@@ -1,0 +1,135 @@
+//! Enums for the status fields of a report.
+//!
+//! The fields themselves are strings, so that a reader preserves values that a later host adds. `parse` and the typed
+//! accessors return `None` for such values.
+
+use std::fmt;
+
+/// Defines an enum and its conversions to and from the values in a report.
+macro_rules! status_enum {
+    ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $value:literal,)+ }) => {
+        $(#[$meta])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        #[non_exhaustive]
+        pub enum $name {
+            $($(#[$doc])* $variant,)+
+        }
+
+        impl $name {
+            /// All variants, in the order of their declaration.
+            pub const ALL: &[Self] = &[$(Self::$variant),+];
+
+            /// Returns the value that represents this variant in a report.
+            #[must_use]
+            pub const fn as_str(self) -> &'static str {
+                match self {
+                    $(Self::$variant => $value,)+
+                }
+            }
+
+            /// Parses a value from a report. Returns `None` if the value is unknown.
+            #[must_use]
+            pub fn parse(value: &str) -> Option<Self> {
+                match value {
+                    $($value => Some(Self::$variant),)+
+                    _ => None,
+                }
+            }
+        }
+
+        impl fmt::Display for $name {
+            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+                f.pad(self.as_str())
+            }
+        }
+    };
+}
+
+status_enum! {
+    /// How a run or a phase ended: the field `ended`. Ordered from best to worst.
+    #[derive(PartialOrd, Ord)]
+    EndState {
+        /// Ended as planned.
+        Completed = "completed",
+        /// Was stopped early.
+        Interrupted = "interrupted",
+        /// Ended with an error.
+        Failed = "failed",
+    }
+}
+
+status_enum! {
+    /// The result of the load generator's self-check: the field `verdict`. Ordered from best to worst.
+    #[derive(PartialOrd, Ord)]
+    LoadGeneratorStatus {
+        /// The load generator did not distort the measurements.
+        Ok = "certified",
+        /// The load generator may have distorted the measurements.
+        Degraded = "suspect",
+        /// The requested load was not generated, so the measurements are not valid.
+        Saturated = "invalid",
+    }
+}
+
+status_enum! {
+    /// The severity of a finding. Ordered from least to most severe.
+    #[derive(PartialOrd, Ord)]
+    Severity {
+        /// Needs no action.
+        Info = "info",
+        /// May affect the results.
+        Warning = "warning",
+        /// A part of the run failed, or its results are not valid.
+        Error = "error",
+    }
+}
+
+status_enum! {
+    /// The overall result of a run: the field `answer.outcome`.
+    Outcome {
+        /// The run completed and had no thresholds.
+        Completed = "measured",
+        /// All thresholds passed, and so did the benchmark.
+        Passed = "passed",
+        /// A threshold or the benchmark failed.
+        Failed = "missed",
+        /// There is not enough data to pass or fail the run.
+        Inconclusive = "no-answer",
+        /// Objects of the run could not be deleted.
+        Leftovers = "left-behind",
+        /// The run was stopped early.
+        Interrupted = "interrupted",
+        /// The server was unreachable, or rejected all credentials.
+        Unreachable = "unreachable",
+        /// Some results are missing, such as the report of a runner.
+        Incomplete = "incomplete",
+        /// The run ended with an error.
+        Error = "failed",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outcomes_round_trip_through_released_values() {
+        let values: Vec<_> = Outcome::ALL
+            .iter()
+            .map(|outcome| outcome.as_str())
+            .collect();
+        assert_eq!(
+            values.join(" "),
+            "measured passed missed no-answer left-behind interrupted unreachable incomplete failed"
+        );
+        for &outcome in Outcome::ALL {
+            assert_eq!(Outcome::parse(outcome.as_str()), Some(outcome));
+        }
+    }
+
+    #[test]
+    fn unknown_values_parse_as_none() {
+        assert_eq!(Severity::parse("critical"), None);
+        assert_eq!(EndState::parse(""), None);
+    }
+}

@@ -1,0 +1,26 @@
+//! Adds findings to the report: `findings::warning("few-pods", "10 pods are too few for a p99")`.
+//!
+//! These functions are typed forms of [`run::report_finding`]. The code identifies the kind of finding for programs.
+
+use super::run;
+use crate::report::Severity;
+
+/// Reports a finding with the given severity.
+pub fn report(severity: Severity, code: &str, message: &str) {
+    run::report_finding(severity.as_str(), code, message);
+}
+
+/// Reports an informational finding.
+pub fn info(code: &str, message: &str) {
+    report(Severity::Info, code, message);
+}
+
+/// Reports a warning.
+pub fn warning(code: &str, message: &str) {
+    report(Severity::Warning, code, message);
+}
+
+/// Reports an error.
+pub fn error(code: &str, message: &str) {
+    report(Severity::Error, code, message);
+}
