@@ -722,6 +722,12 @@ fn alerts_of_the_file_are_judged_or_named() {
         said.map(|one| &one["severity"]).collect::<Vec<_>>(),
         ["info"]
     );
+    let mut documents = report["documents"].as_array().unwrap().iter();
+    let alerts = documents
+        .find(|document| document["name"] == "alerts")
+        .unwrap();
+    assert_eq!(alerts["labels"]["job"], "j");
+    assert!(alerts["text"].as_str().unwrap().contains("down is 1"));
 }
 
 #[test]

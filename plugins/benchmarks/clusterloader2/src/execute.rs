@@ -312,7 +312,7 @@ impl<'a> Execution<'a> {
             self.problem(code, message);
         } else {
             let message = format!("{}: {message}", self.place);
-            run::report_finding("warning", code, &message);
+            findings::warning(code, &message);
         }
     }
 

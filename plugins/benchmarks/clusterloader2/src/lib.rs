@@ -79,10 +79,10 @@ impl Benchmark for ClusterLoader2 {
         config.check()?;
         let test = load(&context, &config)?;
         for note in &test.notes {
-            run::report_finding("warning", "test-config", note);
+            findings::warning("test-config", note);
         }
         for note in &test.not_measured {
-            run::report_finding("warning", "not-measured", note);
+            findings::warning("not-measured", note);
         }
         measurements::prometheus::note_missing(&test)?;
         measurements::note_login(&test);
@@ -93,7 +93,7 @@ impl Benchmark for ClusterLoader2 {
         if context.dry_run {
             for line in dry_run::describe(&test, context.seed)? {
                 run::progress(&line, 0, 0);
-                run::report_finding("info", "dry-run", &line);
+                findings::info("dry-run", &line);
             }
             preview::declare(&context, &test);
             return Ok(Verdict::passed("nothing was created"));
@@ -133,7 +133,7 @@ fn note_stale_namespaces() {
     let message = format!(
         "namespace.deleteStaleNamespaces is not done, as a run deletes only what is its own: {stale}"
     );
-    run::report_finding("warning", "test-config", &message);
+    findings::warning("test-config", &message);
 }
 
 fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
@@ -158,7 +158,7 @@ fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     let test = Test::load(&sources, name, &prefix)?;
     // Only for information: environment variables may be meant for other tests.
     if let Some(message) = unread(config.overrides.keys(), &sources.read_variables()) {
-        run::report_finding("info", "unused-variables", &message);
+        findings::info("unused-variables", &message);
     }
     Ok(test)
 }
@@ -171,8 +171,7 @@ fn nodes(config: &Config) -> Result<u64, Failure> {
     match cluster::list(&Kind::new("v1", "Node"), &Scope::everywhere()) {
         Ok(nodes) => Ok(nodes.iter().filter(|node| counts(node)).count() as u64),
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
-            run::report_finding(
-                "info",
+            findings::info(
                 "nodes-not-counted",
                 "`.Nodes` is 1 in templates, since this run may not list nodes; set `nodes` to their number",
             );

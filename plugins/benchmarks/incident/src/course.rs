@@ -5,6 +5,7 @@ use causes::{
     judge::{judge, measures},
 };
 use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::report::EndState;
 use serde_json::Map;
 
 use crate::{
@@ -91,13 +92,13 @@ pub(crate) fn run(incident: &Incident, webhooks: &[Called<'_>]) -> Result<Course
     if end_ns > begin_ns + measured * SECOND_NS {
         let message = "the incident went on when the quiet loads had ended, so nothing is known of the time after it: lower its \
                        counts and rates, or raise `times.after`";
-        run::report_finding("warning", "late-end", message);
+        findings::warning("late-end", message);
     }
 
     wait_until("after the incident", end_ns, times.after)?;
     for load in quiet {
         let outcome = load.wait()?;
-        if outcome.ended != "completed" {
+        if !outcome.is_completed() {
             let message = format!("a quiet load {}: {}", outcome.ended, outcome.reason);
             return Err(Failure::new("load", message));
         }
@@ -189,7 +190,7 @@ fn end(running: Vec<Running<'_>>, undone: &mut Vec<String>) -> Result<(), Failur
         match one {
             Running::Load(name, load) => {
                 let outcome = load.stop()?;
-                if outcome.succeeded == 0 || outcome.ended == "failed" {
+                if outcome.succeeded == 0 || outcome.end_state() == Some(EndState::Failed) {
                     undone.push(format!(
                         "{name}: {} of {} requests succeeded. {}",
                         outcome.succeeded, outcome.sent, outcome.reason
@@ -206,7 +207,7 @@ fn end(running: Vec<Running<'_>>, undone: &mut Vec<String>) -> Result<(), Failur
                     let message = format!(
                         "a command was not done when the incident was over, so it was ended: {last_line}"
                     );
-                    run::report_finding("warning", "command-ended", &message);
+                    findings::warning("command-ended", &message);
                 }
             }
             Running::Objects(one, count) => {

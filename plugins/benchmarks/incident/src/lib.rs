@@ -51,7 +51,7 @@ impl Benchmark for IncidentBenchmark {
         if context.dry_run {
             preview::declare(&incident);
             for line in plan(&incident) {
-                run::report_finding("info", "dry-run", &line);
+                findings::info("dry-run", &line);
             }
             return Ok(Verdict::passed("nothing was created"));
         }

@@ -15,7 +15,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
     // The command line of the real run may still provide what a dry run lacks.
     let reject_or_warn = |key: String, message: String| {
         if is_dry_run {
-            run::report_finding("warning", "dry-run", &format!("{key}: {message}"));
+            findings::warning("dry-run", &format!("{key}: {message}"));
             return Ok(());
         }
         Err(Failure::invalid_config(key, message))

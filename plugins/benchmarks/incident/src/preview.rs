@@ -30,7 +30,7 @@ pub(crate) fn declare(incident: &Incident) {
                 if !is_own && count > max {
                     let name = &happening.name;
                     let message = format!("{name}: only {max} of {count} objects were examined");
-                    run::report_finding("warning", "preview-incomplete", &message);
+                    findings::warning("preview-incomplete", &message);
                 }
             }
             What::Webhook(slow) => {

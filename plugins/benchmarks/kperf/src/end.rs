@@ -30,7 +30,7 @@ impl Work {
 /// Waits for the load, and returns a verdict on load and work.
 pub fn wait(phase: &load::Phase, work: Work) -> Result<Verdict, Failure> {
     let outcome = phase.wait()?;
-    if outcome.ended != "completed" {
+    if !outcome.is_completed() {
         return Err(Failure::new(
             "load",
             format!("the load {}: {}", outcome.ended, outcome.reason),

@@ -98,7 +98,7 @@ impl<S: Scenario> Benchmark for Of<S> {
         let text = S::describe(&config)?;
         run::describe(&text);
         if context.dry_run {
-            run::report_finding("info", "dry-run", &text);
+            findings::info("dry-run", &text);
             return Ok(Verdict::passed("nothing was created, and nothing was sent"));
         }
         S::run(&context, &config)

@@ -137,7 +137,7 @@ fn report_failed(name: &str, job: &Job, what: &str, outcome: &load::Outcome) {
             "{name} {}: {} of {} {what} failed; its errors say why",
             job.name, outcome.failed, outcome.sent
         );
-        run::report_finding("warning", "watch-failed", &message);
+        findings::warning("watch-failed", &message);
     }
 }
 

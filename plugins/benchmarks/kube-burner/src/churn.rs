@@ -63,7 +63,7 @@ pub(crate) fn run(
             replace_objects(execution, creation, churn, (cycles + 1, &mut made_in))?;
         } else if !replace_namespaces(execution, creation, churn)? {
             let message = "there is no churn: the job created no namespaces";
-            run::report_finding("warning", "no-churn", message);
+            findings::warning("no-churn", message);
             break;
         }
         cycles += 1;

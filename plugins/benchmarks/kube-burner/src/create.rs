@@ -408,7 +408,7 @@ impl<'a> Creation<'a> {
             if job.error_on_verify {
                 problems.add("verification-failed", message);
             } else {
-                run::report_finding("warning", "verification-failed", &message);
+                findings::warning("verification-failed", &message);
             }
         }
         Ok(())

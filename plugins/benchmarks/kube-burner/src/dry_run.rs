@@ -78,7 +78,7 @@ fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
 
 fn say(line: &str) {
     run::progress(line, 0, 0);
-    run::report_finding("info", "dry-run", line);
+    findings::info("dry-run", line);
 }
 
 fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {

@@ -286,7 +286,7 @@ impl<'a> Execution<'a> {
 
     pub(crate) fn warn_once(&mut self, code: &str, message: String) {
         if !self.told.contains(&message) {
-            run::report_finding("warning", code, &message);
+            findings::warning(code, &message);
             self.told.insert(message);
         }
     }

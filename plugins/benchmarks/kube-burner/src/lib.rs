@@ -82,10 +82,10 @@ impl Benchmark for KubeBurner {
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let source = read(&config, &context, &|path| run::read_file(path))?;
         for note in source.notes.iter().chain(&source.missing) {
-            run::report_finding("warning", "left-out", note);
+            findings::warning("left-out", note);
         }
         for note in &source.file.not_measured() {
-            run::report_finding("warning", "not-measured", note);
+            findings::warning("not-measured", note);
         }
         let search_path = SearchPath::new(&config);
         let mut profiles =

@@ -169,7 +169,7 @@ fn call_services(
                 "{SERVICES} is not measured but for LoadBalancer: {}",
                 failure.message
             );
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
             Ok(None)
         }
         started => started.map(Some),
@@ -182,7 +182,7 @@ fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<Stri
         return Err(failure);
     }
     let message = format!("{name} is not measured: {}", failure.message);
-    run::report_finding("warning", "not-measured", &message);
+    findings::warning("not-measured", &message);
     Ok(has_limits.then(|| format!("{name} is not measured, so its thresholds are not kept")))
 }
 
@@ -203,7 +203,7 @@ pub(crate) fn note_unjudged(execution: &Execution<'_>) {
     let names: BTreeSet<&str> = names.collect();
     for name in names.difference(&execution.measured_names) {
         let message = format!("{name} has measured no objects, so its thresholds were not judged");
-        run::report_finding("warning", "not-measured", &message);
+        findings::warning("not-measured", &message);
     }
 }
 

@@ -193,6 +193,6 @@ fn report_found(name: &str, work: Work<'_>) -> Result<(), Failure> {
     let message = format!(
         "namespace {name} is there already: it is used, and stays with what is in it{more}"
     );
-    run::report_finding("warning", "namespace-found", &message);
+    findings::warning("namespace-found", &message);
     Ok(())
 }

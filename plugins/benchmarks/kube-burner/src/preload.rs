@@ -47,7 +47,7 @@ pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failu
                     images.len(),
                     go_duration::text(took_ms * 1_000_000)
                 );
-                run::report_finding("info", "images-pulled", &message);
+                findings::info("images-pulled", &message);
                 continue;
             }
             Ok(Pulled::Not(why)) => why,
@@ -57,7 +57,7 @@ pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failu
         let message = format!(
             "job {job}: images are not all pulled beforehand, so that times of its pods may include it: {why}"
         );
-        run::report_finding("warning", "images-not-pulled", &message);
+        findings::warning("images-not-pulled", &message);
     }
     Ok(())
 }
@@ -241,7 +241,7 @@ fn remove(namespace: &str) -> Result<(), Failure> {
     cluster::delete_namespace(namespace)?;
     match cluster::wait_namespaces_gone(&[namespace.to_owned()], LONGEST_LEAVING_MS) {
         Err(failure) if failure.code == "timeout" => {
-            run::report_finding("warning", "images-pulled", &failure.message);
+            findings::warning("images-pulled", &failure.message);
             Ok(())
         }
         gone => gone,

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use go_template::{Functions, RenderOptions, Template};
-use kperf_sdk::benchmark::prelude::*;
+use kperf_sdk::{benchmark::prelude::*, report::Severity};
 use workload::{Problems, invalid, label, manifest};
 
 use crate::{file::File, search_path::SearchPath, source::ReadFile};
@@ -112,7 +112,7 @@ impl Profiles {
                 let message = format!(
                     "alerts and metrics of {names} are not looked at: name their Prometheus with --prometheus URL"
                 );
-                run::report_finding("warning", "not-measured", &message);
+                findings::warning("not-measured", &message);
                 *self = Self::default();
             }
             // Other failures are reported when an expression is evaluated.
@@ -131,33 +131,51 @@ impl Profiles {
     /// Evaluates the profiles over the time of each job.
     pub(crate) fn judge(&self, windows: &[Window], problems: &mut Problems) -> Result<(), Failure> {
         for window in windows {
-            let is_due = |query: &&Query| window.has_metrics || !query.expr.is_empty();
-            for query in self.queries.iter().filter(is_due) {
-                run::progress(&format!("ask Prometheus about job {}", window.job), 0, 0);
-                let now_ns = run::now_ns();
-                if query.instant && query.capture_start {
-                    let expression = query.at(
-                        window,
-                        now_ns.saturating_sub(window.start_ns),
-                        &self.environment,
-                    )?;
-                    if let Ok(samples) = prometheus::query(&expression) {
-                        query.report(window, "-start", &samples);
+            let mut alerts = Vec::new();
+            let result = self.evaluate_window(window, problems, &mut alerts);
+            // Findings have no labels, so exporters read the job of an alert from this document.
+            if !alerts.is_empty() {
+                let labels = [label("job", &window.job)];
+                run::report_document("alerts", &labels, &Value::from(alerts).to_string());
+            }
+            result?;
+        }
+        Ok(())
+    }
+
+    /// Evaluates the profiles over the time of one job, and appends the alerts that fire to `alerts`.
+    fn evaluate_window(
+        &self,
+        window: &Window,
+        problems: &mut Problems,
+        alerts: &mut Vec<Value>,
+    ) -> Result<(), Failure> {
+        let is_due = |query: &&Query| window.has_metrics || !query.expr.is_empty();
+        for query in self.queries.iter().filter(is_due) {
+            run::progress(&format!("ask Prometheus about job {}", window.job), 0, 0);
+            let now_ns = run::now_ns();
+            if query.instant && query.capture_start {
+                let expression = query.at(
+                    window,
+                    now_ns.saturating_sub(window.start_ns),
+                    &self.environment,
+                )?;
+                if let Ok(samples) = prometheus::query(&expression) {
+                    query.report(window, "-start", &samples);
+                }
+            }
+            let expression = query.over(window, now_ns, &self.environment)?;
+            match prometheus::query(&expression) {
+                Ok(samples) if query.expr.is_empty() => query.report(window, "", &samples),
+                Ok(samples) => {
+                    for sample in &samples {
+                        alerts.push(query.fire(window, sample, problems)?);
                     }
                 }
-                let expression = query.over(window, now_ns, &self.environment)?;
-                match prometheus::query(&expression) {
-                    Ok(samples) if query.expr.is_empty() => query.report(window, "", &samples),
-                    Ok(samples) => {
-                        for sample in &samples {
-                            query.fire(window, sample, problems)?;
-                        }
-                    }
-                    Err(failure) if failure.code == "interrupted" => return Err(failure),
-                    Err(failure) => {
-                        let message = format!("{expression}: {}", failure.message);
-                        run::report_finding("warning", "query-failed", &message);
-                    }
+                Err(failure) if failure.code == "interrupted" => return Err(failure),
+                Err(failure) => {
+                    let message = format!("{expression}: {}", failure.message);
+                    findings::warning("query-failed", &message);
                 }
             }
         }
@@ -245,16 +263,17 @@ impl Query {
                 samples.len(),
                 window.job
             );
-            run::report_finding("warning", "too-many-series", &message);
+            findings::warning("too-many-series", &message);
         }
     }
 
+    /// Reports the alert as a finding, and returns its entry for the `alerts` document.
     fn fire(
         &self,
         window: &Window,
         sample: &prometheus::Sample,
         problems: &mut Problems,
-    ) -> Result<(), Failure> {
+    ) -> Result<Value, Failure> {
         let labels = sample.labels.iter();
         let labels: serde_json::Map<_, _> = labels
             .map(|label| (label.key.clone(), label.value.clone().into()))
@@ -266,12 +285,17 @@ impl Query {
         );
         let description = render(&text, &json!({"Labels": labels, "Value": value}))?;
         let message = format!("alert in job {}: {description}", window.job);
-        match &*self.severity {
-            "error" | "critical" => problems.add("alert", message),
-            "warning" => run::report_finding("warning", "alert", &message),
-            _ => run::report_finding("info", "alert", &message),
+        // The severities of kube-burner's alert profiles.
+        let severity = match &*self.severity {
+            "error" | "critical" => Severity::Error,
+            "warning" => Severity::Warning,
+            _ => Severity::Info,
+        };
+        match severity {
+            Severity::Error => problems.add("alert", message),
+            _ => findings::report(severity, "alert", &message),
         }
-        Ok(())
+        Ok(json!({"severity": severity.as_str(), "description": description}))
     }
 }
 

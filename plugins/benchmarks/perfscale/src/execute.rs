@@ -32,18 +32,18 @@ use entry::Entry;
 /// Says what the user should know before a run.
 fn tell(plan: &Plan) {
     for warning in &plan.warnings {
-        run::report_finding("warning", "workload", warning);
+        findings::warning("workload", warning);
     }
     let mut objects = plan.workloads.iter().flat_map(|workload| &workload.objects);
     if objects.any(|object| object.has_labels) {
         let message =
             "objects keep the labels of their templates, which perfscale-load-generator removes";
-        run::report_finding("info", "workload", message);
+        findings::info("workload", message);
     }
     if plan.workloads.iter().any(|one| one.workload.cleanup) {
         let message = "in the end, one request deletes all objects, with their own grace period; perfscale-load-generator \
                        deletes them one by one, without any";
-        run::report_finding("info", "workload", message);
+        findings::info("workload", message);
     }
 }
 
@@ -78,7 +78,7 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
             "workload {}: {} iteration(s), objects {pace}",
             workload.title, settings.iterations
         );
-        run::report_finding("info", "dry-run", &line);
+        findings::info("dry-run", &line);
         for object in &workload.objects {
             let line = format!(
                 "  {} {} in each iteration, the first in namespace {}: running means {}",
@@ -87,9 +87,9 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
                 object.namespace(1),
                 object.readiness.running
             );
-            run::report_finding("info", "dry-run", &line);
+            findings::info("dry-run", &line);
             let first = object.manifest(1, object.first_replica)?;
-            run::report_finding("info", "dry-run", &format!("  {}", first.object));
+            findings::info("dry-run", &format!("  {}", first.object));
             let creation = preview::creation(&Kind::from(&object.kind), &object.namespace(1));
             preview::declare(context, [preview::namespace_creation(), creation]);
         }

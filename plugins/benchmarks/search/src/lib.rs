@@ -151,7 +151,7 @@ impl Benchmark for Search {
                 check(load.limits())?;
                 load.validate(config.from)?;
                 if context.dry_run {
-                    run::report_finding("info", "dry-run", &load.plan());
+                    findings::info("dry-run", &load.plan());
                     return Ok(Verdict::passed("nothing was sent"));
                 }
                 search(
@@ -165,7 +165,7 @@ impl Benchmark for Search {
                 let mut pods = pods::Pods::new(&context, pod, &config)?;
                 check(pods.limits())?;
                 if context.dry_run {
-                    run::report_finding("info", "dry-run", &pods.plan());
+                    findings::info("dry-run", &pods.plan());
                     declare_copies(&context, pod);
                     return Ok(Verdict::passed("nothing was created"));
                 }
@@ -217,7 +217,7 @@ fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Ve
     check(sizes.limits())?;
     sizes.validate()?;
     if context.dry_run {
-        run::report_finding("info", "dry-run", &sizes.plan());
+        findings::info("dry-run", &sizes.plan());
         if let sizes::Grow::Objects { manifest, .. } = grow {
             declare_copies(context, manifest);
         }

@@ -139,7 +139,7 @@ impl Load {
         // Begin only now: runners may take long to start, and the server is idle until then.
         let reading = servers::Reading::start();
         let outcome = load.wait()?;
-        if outcome.ended != "completed" {
+        if !outcome.is_completed() {
             let message = format!("the load {name} {}: {}", outcome.ended, outcome.reason);
             return Err(Failure::new("load", message));
         }

@@ -1,6 +1,6 @@
 //! Says in sentences whether the run was good, and what a person should notice.
 
-use kperf_sdk::report::Report;
+use kperf_sdk::report::{Outcome, Report, Severity};
 
 use crate::{
     pauses,
@@ -53,11 +53,11 @@ const MOST: usize = 5;
 /// The answer in a sentence. A comparison in which some numbers are undecided is not shown as a success.
 pub(crate) fn headline(report: &Report, is_run: bool) -> News {
     let is_open = || report.findings.iter().any(|one| one.code == "not-measured");
-    let mark = match &*report.answer.outcome {
-        "passed" if !is_run && is_open() => Mark::Doubtful,
-        "passed" => Mark::Good,
-        "measured" if report.answer.message.is_empty() => Mark::Neutral,
-        "measured" | "no-answer" | "interrupted" => Mark::Doubtful,
+    let mark = match report.answer.outcome() {
+        Some(Outcome::Passed) if !is_run && is_open() => Mark::Doubtful,
+        Some(Outcome::Passed) => Mark::Good,
+        Some(Outcome::Completed) if report.answer.message.is_empty() => Mark::Neutral,
+        Some(Outcome::Completed | Outcome::Inconclusive | Outcome::Interrupted) => Mark::Doubtful,
         _ => Mark::Bad,
     };
     let text = match &*report.answer.message {
@@ -136,12 +136,12 @@ pub(crate) fn notable(report: &Report) -> Vec<News> {
     let findings = report.findings.iter();
     let findings = findings.filter(|one| {
         let is_said = one.message == report.answer.message || one.code == "target/failures";
-        one.severity != "info" && !is_said
+        one.severity() != Some(Severity::Info) && !is_said
     });
     let findings: Vec<News> = findings
         .take(MOST)
         .map(|one| {
-            let mark = if one.severity == "error" {
+            let mark = if one.is_error() {
                 Mark::Bad
             } else {
                 Mark::Doubtful

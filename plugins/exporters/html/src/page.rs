@@ -1,6 +1,6 @@
 //! The page: the answer first, then pictures, then tables, then what is needed to do it again.
 
-use kperf_sdk::report::{Histogram, Labels, Report, Series};
+use kperf_sdk::report::{Histogram, Labels, LoadGeneratorStatus, Report, Series};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use serde_json::json;
 
@@ -165,12 +165,16 @@ fn answer(report: &Report, is_run: bool, network: Option<&Network<'_>>) -> Marku
 }
 
 fn trust(report: &Report) -> &'static str {
-    match &*report.verdict {
-        "certified" if report.is_simulated() => {
+    match report.load_generator_status() {
+        Some(LoadGeneratorStatus::Ok) if report.is_simulated() => {
             "The load generator was fast enough: these numbers are about the simulator, and say nothing about a real server."
         }
-        "certified" => "The load generator was fast enough: these numbers are about the server.",
-        "suspect" => "Read the numbers with care: the load generator itself was slow at times.",
+        Some(LoadGeneratorStatus::Ok) => {
+            "The load generator was fast enough: these numbers are about the server."
+        }
+        Some(LoadGeneratorStatus::Degraded) => {
+            "Read the numbers with care: the load generator itself was slow at times."
+        }
         _ if report.is_server_behind() => {
             "Requests that were never sent, since all clients waited for the server, have no response time: in truth it is longer."
         }

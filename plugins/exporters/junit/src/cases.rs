@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_sdk::report;
+use kperf_sdk::report::{self, EndState, Outcome};
 
 /// Code of findings about measurements that were left out. Their texts begin with the measurement's name:
 /// `NAME is not measured here`, or `judged`.
@@ -219,14 +219,14 @@ fn of_phases(
 /// True if the run's exit code is 0. Then no test case has failed, even if a benchmark passed in spite of a failed
 /// phase.
 fn is_success(whole: &report::Report) -> bool {
-    matches!(&*whole.answer.outcome, "passed" | "measured")
+    matches!(
+        whole.answer.outcome(),
+        Some(Outcome::Passed | Outcome::Completed)
+    )
 }
 
 fn errors(whole: &report::Report) -> impl Iterator<Item = &report::Finding> {
-    whole
-        .findings
-        .iter()
-        .filter(|finding| finding.severity == "error")
+    whole.findings.iter().filter(|finding| finding.is_error())
 }
 
 fn error(finding: &report::Finding) -> String {
@@ -259,8 +259,8 @@ fn overall(whole: &report::Report, test: &str) -> Case {
 
 /// A phase ended early. It is no failure if the run went on, because then the benchmark ended the phase.
 fn phase_failure(whole: &report::Report, phase: &report::Phase) -> Option<String> {
-    let is_planned = phase.ended == "interrupted" && whole.ended == "completed";
-    (phase.ended != "completed" && !is_planned)
+    let is_planned = phase.end_state() == Some(EndState::Interrupted) && whole.is_completed();
+    (!phase.is_completed() && !is_planned)
         .then(|| format!("the phase {} ended early: {}", phase.name, phase.ended))
 }
 

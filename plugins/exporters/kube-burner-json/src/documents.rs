@@ -5,7 +5,7 @@
 //! | `jobSummary` | metrics `job_elapsed`, `job_start` and `job_problems`, with the label `job`; `step_start` and `step_elapsed` of steps | `jobSummary.json` |
 //! | `podLatencyQuantilesMeasurement` and its like | distributions with the labels `job` and `condition` | `<document>-<job>.json` |
 //! | those of metrics profiles, by the name of the metric | other metrics with the label `job`: the mean over the job | `<metric>.json` |
-//! | `alert` | findings of alert profiles | `alert.json` |
+//! | `alert` | documents `alerts` with the label `job`; findings in reports of earlier releases | `alert.json` |
 //! | `podLatencyMeasurement` and its like, one for each object | documents of that name with the label `job`, which `reportObjects` puts into the report | `<document>-<job>.json` |
 //!
 //! Latencies are whole milliseconds there, but for those of services. Here each has its nanoseconds beside it: `P99` and `P99Ns`.
@@ -13,8 +13,10 @@
 use std::collections::BTreeMap;
 
 use kperf_formats::rfc3339;
-use kperf_sdk::report;
+use kperf_sdk::report::{self, Severity};
 use serde_json::{Value, json};
+
+use crate::alerts;
 
 /// Distributions of the benchmark, with kube-burner's names for their documents.
 const LATENCIES: [(&str, &str); 11] = [
@@ -90,14 +92,14 @@ pub(crate) fn of(whole: &report::Report) -> Files {
         file.push(metric(whole, one, end_ns));
     }
     let has_jobs = !files.is_empty();
-    for (job, severity, description) in alerts(whole).filter(|_| has_jobs) {
+    for alert in alerts::from_report(whole).into_iter().filter(|_| has_jobs) {
         let file = files.entry("alert".to_owned()).or_default();
         file.push(json!({
             "metricName": "alert",
             "uuid": whole.run_id,
-            "timestamp": at(whole, end_of_job(whole, job).unwrap_or(whole.length_ns)),
-            "severity": severity,
-            "description": description,
+            "timestamp": at(whole, end_of_job(whole, alert.job).unwrap_or(whole.length_ns)),
+            "severity": alert.severity.as_str(),
+            "description": alert.description,
         }));
     }
     for one in &whole.distributions {
@@ -110,7 +112,11 @@ pub(crate) fn of(whole: &report::Report) -> Files {
             file.push(quantiles(whole, document, job, one));
         }
     }
-    for document in whole.documents.iter().filter(|one| one.name != CONFIG) {
+    for document in whole
+        .documents
+        .iter()
+        .filter(|one| one.name != CONFIG && one.name != alerts::DOCUMENT)
+    {
         let of_objects = serde_json::from_str::<Vec<Value>>(&document.text);
         if let (Some(job), Ok(mut of_objects)) = (document.labels.get("job"), of_objects) {
             if let Some(step) = step_id(whole, &document.labels) {
@@ -164,17 +170,6 @@ fn leave_out_skipped(files: &mut Files) {
         });
         !documents.is_empty()
     });
-}
-
-/// Job, severity and description of each alert that fired.
-fn alerts(whole: &report::Report) -> impl Iterator<Item = (&str, &str, &str)> {
-    let findings = whole.findings.iter().filter(|one| one.code == "alert");
-    findings.map(|one| {
-        let of_job = one.message.strip_prefix("alert in job ");
-        let parts = of_job.and_then(|rest| rest.split_once(": "));
-        let (job, description) = parts.unwrap_or(("", &one.message));
-        (job, &*one.severity, description)
-    })
 }
 
 /// The document of one pod; `None` if its creation was never seen.
@@ -269,9 +264,11 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
             "burst": number("burst") as u64,
         })),
     });
-    let errors =
-        alerts(whole).filter(|(job, severity, _)| (*job, *severity) == (label("job"), "error"));
-    let errors: Vec<&str> = errors.map(|(_, _, description)| description).collect();
+    let errors: Vec<String> = alerts::from_report(whole)
+        .into_iter()
+        .filter(|alert| alert.job == label("job") && alert.severity == Severity::Error)
+        .map(|alert| alert.description)
+        .collect();
     if !errors.is_empty() {
         summary["passed"] = false.into();
         summary["executionErrors"] = errors.join(", ").into();

@@ -3,6 +3,7 @@
 //! Input: the report of a run of the benchmark `kube_burner`. Output: kube-burner's documents, in a directory as its
 //! local indexer writes them, or sent to an index of OpenSearch or Elasticsearch. See [`documents`].
 
+mod alerts;
 mod documents;
 
 use std::time::Duration;

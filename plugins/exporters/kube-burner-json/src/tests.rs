@@ -128,6 +128,43 @@ fn a_directory_has_a_file_for_each_kind_and_job() {
 }
 
 #[test]
+fn reads_alerts_from_documents_regardless_of_message() {
+    let mut report = report();
+    report
+        .findings
+        .push(report::Finding::error("alert", "any wording"));
+    report.documents.push(report::Document {
+        name: "alerts".to_owned(),
+        labels: labels([("job", "kubelet/density")]),
+        text: json!([
+            {"severity": "error", "description": "etcd: slow"},
+            {"severity": "warning", "description": "leader changed"},
+        ])
+        .to_string(),
+    });
+    let files = documents::of(&report);
+    let summary = &files["jobSummary"][0];
+    assert_eq!(summary["passed"], false);
+    assert_eq!(summary["executionErrors"], "etcd: slow");
+    assert_eq!(files["alert"].len(), 2);
+    assert_eq!(files["alert"][1]["severity"], "warning");
+    assert_eq!(files["alert"][1]["timestamp"], summary["endTimestamp"]);
+    assert!(!files.keys().any(|name| name.starts_with("alerts")));
+}
+
+#[test]
+fn parses_alert_message_in_reports_without_alert_documents() {
+    let mut report = report();
+    // The wording of earlier releases.
+    let message = "alert in job kubelet/density: etcd: slow";
+    report
+        .findings
+        .push(report::Finding::error("alert", message));
+    let files = documents::of(&report);
+    assert_eq!(files["jobSummary"][0]["executionErrors"], "etcd: slow");
+}
+
+#[test]
 fn an_alert_fails_its_job_and_a_series_keeps_its_own_job() {
     let mut whole = report();
     whole.findings.push(report::Finding {

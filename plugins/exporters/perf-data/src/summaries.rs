@@ -49,11 +49,11 @@ pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
     for group in by_measurement(measurements) {
         named.extend(measurement(whole, group)?);
     }
-    // Configurations of jobs and profiles belong to kube-burner's files, and are no summaries.
+    // Configurations of jobs, profiles and alerts belong to kube-burner's files, and are no summaries.
     let summaries = whole
         .documents
         .iter()
-        .filter(|one| !matches!(&*one.name, "jobConfig" | "pprof"));
+        .filter(|one| !matches!(&*one.name, "jobConfig" | "pprof" | "alerts"));
     named.extend(summaries.map(|document| Named {
         name: document.name.clone(),
         test: match document.labels.get("test") {

@@ -8,6 +8,7 @@
 //! any group, however old, has with another type.
 
 use kperf_sdk::Failure;
+use kperf_sdk::report::{LoadGeneratorStatus, Severity};
 
 use kperf_sdk::report;
 
@@ -129,8 +130,10 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
     }
 
     let help = "The load generator's judgement of its own measurement: 1 for the verdict that holds, else 0.";
-    let known = ["certified", "suspect", "invalid"];
-    for verdict in known.into_iter().chain([whole.verdict.as_str()]) {
+    let known = LoadGeneratorStatus::ALL
+        .iter()
+        .map(|status| status.as_str());
+    for verdict in known.chain([whole.verdict.as_str()]) {
         let holds = if verdict == whole.verdict { 1.0 } else { 0.0 };
         exposition.gauge(
             "kperf_run_verdict",
@@ -140,16 +143,16 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
         );
     }
     let help = "Findings of the run by severity; their texts are in the report document.";
-    for severity in ["info", "warning", "error"] {
+    for &severity in Severity::ALL {
         let found = whole
             .findings
             .iter()
-            .filter(|finding| finding.severity == severity)
+            .filter(|finding| finding.severity() == Some(severity))
             .count();
         exposition.gauge(
             "kperf_run_findings",
             help,
-            Labels::new().with("severity", severity),
+            Labels::new().with("severity", severity.as_str()),
             found as f64,
         );
     }

@@ -71,7 +71,7 @@ pub fn report_packed(name: &str, own: Label, write: impl FnOnce(&mut dyn Write) 
                 "{name} of {} is left out: a report holds 700 packed documents, of 4 MiB each and 64 MiB together",
                 own.value
             );
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
         }
     }
 }

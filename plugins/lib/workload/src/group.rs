@@ -232,7 +232,7 @@ impl Group {
                 message.push_str("; ");
                 message.push_str(&reason);
             }
-            run::report_finding("warning", "not-running", &message);
+            findings::warning("not-running", &message);
         }
     }
 

@@ -29,6 +29,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::{
     Failure,
     benchmark::{
+        findings,
         prelude::{Label, Tracker},
         run,
     },
@@ -41,7 +42,7 @@ pub struct Problems(pub Vec<String>);
 impl Problems {
     /// Adds a problem, and reports it as an error.
     pub fn add(&mut self, code: &str, message: String) {
-        run::report_finding("error", code, &message);
+        findings::error(code, &message);
         self.0.push(message);
     }
 }

@@ -37,5 +37,5 @@ pub fn namespace_creation() -> Operation {
 pub fn warn_incomplete(place: &str, failure: &Failure) {
     let reason = &failure.message;
     let message = format!("{place}: cannot list the objects that it would change: {reason}");
-    run::report_finding("warning", "preview-incomplete", &message);
+    findings::warning("preview-incomplete", &message);
 }

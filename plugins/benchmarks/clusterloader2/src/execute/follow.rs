@@ -78,7 +78,7 @@ impl Followed {
                         let why = failure.message;
                         let message =
                             format!("only objects in the test's own namespaces are seen: {why}");
-                        run::report_finding("warning", "other-namespaces", &message);
+                        findings::warning("other-namespaces", &message);
                     }
                 }
                 Err(failure) => return Err(failure),

@@ -98,8 +98,7 @@ impl Steps<'_> {
             let outcome = outcome?;
             problems.extend(judge(&outcome));
             if outcome.late > 0 {
-                run::report_finding(
-                    "warning",
+                findings::warning(
                     "late-actions",
                     &format!(
                         "{name}: {} of {} actions started late because all places in flight were taken; \

@@ -117,7 +117,7 @@ impl Execution<'_> {
             }
             Err(failure) => {
                 let message = format!("{identifier} is not measured: {}", failure.message);
-                run::report_finding("warning", "not-measured", &message);
+                findings::warning("not-measured", &message);
                 self.is_left_out = true;
                 return Ok(());
             }
@@ -128,11 +128,11 @@ impl Execution<'_> {
         }
         let slowest: Vec<String> = all.iter().take(MAX_TOLD).map(told).collect();
         let message = format!("{identifier}: slowest calls: {}", slowest.join(", "));
-        run::report_finding("info", "slowest-calls", &message);
+        findings::info("slowest-calls", &message);
         for (call, _) in &limits.custom {
             if !all.iter().any(|one| one.call == *call) {
                 let message = format!("{identifier}: customThresholds: there was no {call}");
-                run::report_finding("warning", "unused-threshold", &message);
+                findings::warning("unused-threshold", &message);
             }
         }
         for one in all.iter().filter(|one| !limits.allow(one)) {

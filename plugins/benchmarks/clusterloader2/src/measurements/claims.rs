@@ -105,7 +105,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
              they are not in the percentiles",
             stamps.len()
         );
-        run::report_finding("warning", "claims-without-times", &message);
+        findings::warning("claims-without-times", &message);
     }
     let after_pod = between(&stamps, 0, 1);
     let without_pod = of_pods - after_pod.len();

@@ -69,7 +69,7 @@ pub(crate) fn note_login(test: &Test) {
         let message = "TestMetrics goes without CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, for which ClusterLoader2 \
                        logs in on the control plane if the provider has SSH; what API servers say of themselves and of etcd \
                        is in the report";
-        run::report_finding("warning", "not-measured", message);
+        findings::warning("not-measured", message);
     }
 }
 
@@ -79,7 +79,7 @@ pub(super) fn not_measured(what: &str, failure: Failure) -> Result<(), Failure> 
         return Err(failure);
     }
     let message = format!("{what} is not measured: {}", failure.message);
-    run::report_finding("warning", "not-measured", &message);
+    findings::warning("not-measured", &message);
     Ok(())
 }
 
@@ -250,7 +250,7 @@ impl Scheduling {
                     "{identifier}: {METHOD} is left out, as by ClusterLoader2 without SSH: no node is one of the control plane. \
                      --prometheus URL would measure it"
                 );
-                run::report_finding("info", "no-schedulers", &message);
+                findings::info("no-schedulers", &message);
                 Ok(false)
             }
             Err(failure) => {

@@ -84,11 +84,7 @@ async fn gather(
     match complete {
         // As in ClusterLoader2, incomplete jobs do not end the test: those that are complete are reported.
         Err(Trouble::Step(why)) => {
-            run::report_finding(
-                "warning",
-                "jobs-incomplete",
-                &format!("{identifier}: {why}"),
-            );
+            findings::warning("jobs-incomplete", &format!("{identifier}: {why}"));
         }
         complete => complete?,
     }

@@ -274,11 +274,7 @@ impl Measurement {
             match trouble {
                 // If some clients do not run, the others measure all the same.
                 Trouble::Step(why) => {
-                    run::report_finding(
-                        "warning",
-                        "clients-missing",
-                        &format!("{identifier}: {why}"),
-                    );
+                    findings::warning("clients-missing", &format!("{identifier}: {why}"));
                 }
                 trouble => return Err(trouble),
             }

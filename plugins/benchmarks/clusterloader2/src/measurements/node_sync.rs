@@ -73,7 +73,7 @@ async fn measure(
     if waiting.is_empty() {
         let message =
             "LoadBalancerNodeSyncLatency: there is no load balancer, so nothing is measured";
-        run::report_finding("warning", "no-load-balancers", message);
+        findings::warning("no-load-balancers", message);
         return Ok(());
     }
     let updates = Updates::follow(&selector.namespace)?;
@@ -83,7 +83,7 @@ async fn measure(
     let message = format!(
         "node {node} is taken out of all load balancers; if the run is ended meanwhile, use `{undo}`"
     );
-    run::report_finding("warning", "node-excluded", &message);
+    findings::warning("node-excluded", &message);
     let (all, mut synced) = (waiting.len() as u64, Synced::new());
     let begin_ns = run::now_ns();
     let measured = match label(&node, Some("true")) {
@@ -113,7 +113,7 @@ async fn measure(
         let why = &failure.message;
         let message =
             format!("node {node} may still be left out of load balancers ({why}): use `{undo}`");
-        run::report_finding("error", "left-behind", &message);
+        findings::error("left-behind", &message);
         return measured.and(Err(failure.into()));
     }
     measured

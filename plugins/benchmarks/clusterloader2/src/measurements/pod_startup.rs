@@ -162,7 +162,7 @@ impl Execution<'_> {
                 "{identifier}: {earlier} pods existed before the measurement, and are left out; ClusterLoader2 counts \
                  them as started in no time"
             );
-            run::report_finding("warning", "earlier-pods", &message);
+            findings::warning("earlier-pods", &message);
         }
         self.report(identifier, &startup, &followed.limits, is_judged);
     }
@@ -198,8 +198,7 @@ impl Execution<'_> {
             }
         });
         if scheduled_at.is_empty() {
-            run::report_finding(
-                "warning",
+            findings::warning(
                 "no-scheduler-events",
                 &format!(
                     "no Event of {scheduler} says when a pod was scheduled: by the definition {} there are no times \
@@ -247,7 +246,7 @@ impl Execution<'_> {
                 startup.count(PodSet::All),
                 lacking.join(", ")
             );
-            run::report_finding("warning", "pods-without-times", &message);
+            findings::warning("pods-without-times", &message);
         }
         for (percentile, ns) in limits.by_percentile() {
             let labels = [&base[..], &[label("percentile", percentile.to_string())]].concat();
@@ -280,8 +279,7 @@ impl Execution<'_> {
     ) {
         let name = format!("{}{identifier}", set.prefix());
         if set == PodSet::All {
-            run::report_finding(
-                "info",
+            findings::info(
                 "worst-pods",
                 &format!("{name}: {}", worst(startup, latencies)),
             );

@@ -219,11 +219,11 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
     let needs_answers = !otherwise.is_empty() || !asked.is_empty();
     if needs_answers && !is_named()? {
         for one in otherwise {
-            run::report_finding("warning", "measured-otherwise", one);
+            findings::warning("measured-otherwise", one);
         }
         for one in asked {
             let message = format!("{one} needs a Prometheus: name it with --prometheus URL");
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
         }
     }
     Ok(())
@@ -232,7 +232,7 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
 /// ClusterLoader2 passes a measurement of which Prometheus has no data, so this is only a warning.
 fn warn_without_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data of it");
-    run::report_finding("warning", "not-measured", &message);
+    findings::warning("not-measured", &message);
 }
 
 /// If Prometheus fails, the step fails, and the run goes on.

@@ -111,7 +111,7 @@ fn gather(
             "{identifier}: the unfinished last interval counts as a whole one, because a wait ended in it; \
              ClusterLoader2's longer wait would have finished it"
         );
-        run::report_finding("info", "unfinished-interval", &message);
+        findings::info("unfinished-interval", &message);
     }
     let summary = SchedulingThroughput {
         perc50: nearest_rank(&rates, 50),

@@ -118,7 +118,7 @@ fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
                 "ServiceCreationLatency is not measured beyond the addresses of load balancers, as no pod runs a command: {}",
                 failure.message
             );
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
             Ok(None)
         }
         started => started.map(Some),
@@ -229,7 +229,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     }
     if !is_any {
         let message = format!("{identifier}: there was no load balancer, so nothing is measured");
-        run::report_finding("warning", "no-load-balancers", &message);
+        findings::warning("no-load-balancers", &message);
     }
     Ok(())
 }

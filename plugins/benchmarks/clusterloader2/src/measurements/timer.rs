@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use kperf_sdk::Failure;
-use kperf_sdk::benchmark::run;
+use kperf_sdk::benchmark::{findings, run};
 use workload::label;
 
 use crate::cl2::decode::Fields;
@@ -31,7 +31,7 @@ pub(crate) fn note_shorter_waits(test: &Test) {
     if has("Timer") && has("WaitFor") {
         let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 looks only every 5 s (30 s for nodes \
                        and generic objects), and its times are longer by up to that for each wait";
-        run::report_finding("info", "measured-otherwise", message);
+        findings::info("measured-otherwise", message);
     }
 }
 

@@ -127,7 +127,7 @@ impl Policies {
             let message = format!(
                 "{NAME}: {missing} of {all} policies had connections that were not open at the end of the job; give it a longer jobPause"
             );
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
         }
         let mut missed = Vec::new();
         for (condition, times_ns) in CONDITIONS.into_iter().zip([last_ns, first_ns]) {
@@ -168,7 +168,7 @@ fn check_enforced(
     match early.len() {
         0 => {}
         all if all == opened.len() => return Err(Failure::new("invalid", message)),
-        _ => run::report_finding("warning", "not-enforced", &format!("{NAME}: {message}")),
+        _ => findings::warning("not-enforced", &format!("{NAME}: {message}")),
     }
     Ok(())
 }

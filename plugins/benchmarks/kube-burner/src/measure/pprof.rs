@@ -149,7 +149,7 @@ fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!("pprof lacks a profile: {}", failure.message);
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
             Ok(())
         }
         result => result,

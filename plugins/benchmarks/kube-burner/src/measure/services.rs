@@ -110,7 +110,7 @@ impl Services {
         if let missing @ 1.. = all - times_ns.len() as u64 {
             let message =
                 format!("serviceLatency has no time of {missing} of {all} Services: {why}");
-            run::report_finding("warning", "not-measured", &message);
+            findings::warning("not-measured", &message);
         }
         Ok((times_ns, all))
     }

@@ -71,7 +71,7 @@ impl Queries {
                 if query.needs_samples {
                     violations.push(message);
                 } else {
-                    run::report_finding("info", "no-values", &message);
+                    findings::info("no-values", &message);
                 }
             }
             for sample in samples {

@@ -1,6 +1,6 @@
 //! `SchedulingMetrics` and `PrometheusSchedulingMetrics`: how long the scheduler took, by Prometheus.
 
-use kperf_sdk::benchmark::run;
+use kperf_sdk::benchmark::{findings, run};
 use serde_json::json;
 use workload::label;
 
@@ -46,7 +46,7 @@ pub(in crate::measurements) fn ask_scheduler(
             "{method} {identifier}: Prometheus has no numbers of the scheduler for the last {window}; does it look at \
              the scheduler?"
         );
-        run::report_finding("warning", "not-measured", &message);
+        findings::warning("not-measured", &message);
         return Ok(false);
     };
     let mut by_point = quantiles(EXTENSION_POINT, "", "extension_point", window)?;

@@ -1,0 +1,59 @@
+//! Reads the alerts that fired from a report.
+
+use kperf_sdk::report::{Document, Finding, Report, Severity};
+use serde_json::Value;
+
+/// Name of the documents that list the alerts of the job in their label `job`.
+pub(crate) const DOCUMENT: &str = "alerts";
+
+pub(crate) struct Alert<'a> {
+    /// Empty if the job is unknown.
+    pub(crate) job: &'a str,
+    pub(crate) severity: Severity,
+    pub(crate) description: String,
+}
+
+pub(crate) fn from_report(report: &Report) -> Vec<Alert<'_>> {
+    let alerts: Vec<_> = report
+        .documents
+        .iter()
+        .filter(|document| document.name == DOCUMENT)
+        .flat_map(from_document)
+        .collect();
+    if !alerts.is_empty() {
+        return alerts;
+    }
+    report
+        .findings
+        .iter()
+        .filter(|finding| finding.code == "alert")
+        .map(from_legacy_finding)
+        .collect()
+}
+
+fn from_document(document: &Document) -> impl Iterator<Item = Alert<'_>> {
+    let entries: Vec<Value> = serde_json::from_str(&document.text).unwrap_or_default();
+    entries.into_iter().map(|entry| Alert {
+        job: document.labels.get("job").map_or("", String::as_str),
+        severity: entry["severity"]
+            .as_str()
+            .and_then(Severity::parse)
+            .unwrap_or(Severity::Info),
+        description: entry["description"].as_str().unwrap_or_default().to_owned(),
+    })
+}
+
+/// Reports of earlier releases have no `alerts` documents, and name the job only in the message. The prefix is the wording
+/// of those releases, so it must not change.
+fn from_legacy_finding(finding: &Finding) -> Alert<'_> {
+    let (job, description) = finding
+        .message
+        .strip_prefix("alert in job ")
+        .and_then(|rest| rest.split_once(": "))
+        .unwrap_or(("", &finding.message));
+    Alert {
+        job,
+        severity: finding.severity().unwrap_or(Severity::Info),
+        description: description.to_owned(),
+    }
+}
