@@ -22,7 +22,7 @@ mod sent;
 use std::time::Duration;
 
 use kperf_cluster::server_metrics::Changes;
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 
 pub use observe::{Observed, Observer, Point};
 pub use sent::Sent;
@@ -75,6 +75,6 @@ pub(crate) fn metrics(changes: Changes) -> Vec<report::Metric> {
     })
 }
 
-fn finding(severity: &str, code: &str, message: String) -> report::Finding {
-    report::Finding::new(severity, &format!("server/{code}"), message)
+fn finding(severity: Severity, code: &str, message: String) -> report::Finding {
+    report::Finding::with_severity(severity, &format!("server/{code}"), message)
 }

@@ -23,6 +23,7 @@ use std::{
 };
 
 use anyhow::Context as _;
+use kperf_report::Severity;
 use kperf_results::terminal::SIMULATED;
 use kperf_text as text;
 use nix::libc;
@@ -47,6 +48,16 @@ pub fn is_stderr_terminal() -> bool {
 pub fn say(text: impl fmt::Display) {
     let text = message(&text.to_string()) + "\n";
     write(text.as_bytes()).ok();
+}
+
+/// Prints a warning on standard error.
+pub fn warn(text: impl fmt::Display) {
+    say(format_warning(text));
+}
+
+/// Adds the prefix that all warnings share.
+pub(crate) fn format_warning(text: impl fmt::Display) -> String {
+    format!("{}: {text}", Severity::Warning)
 }
 
 /// Writes to standard error. While a picture fills the terminal, text is kept until the picture ends.

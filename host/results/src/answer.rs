@@ -3,57 +3,12 @@
 //! If there is too little evidence to judge a limit, there is no answer; the limit never counts as kept.
 
 use kperf_load::result::counter;
-use kperf_report::{Answer, Report, Threshold};
+use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
 
 use crate::{
     measured::{AWAY, FAILED, MANY_FAILED},
     threshold::ThresholdSpec,
 };
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The run completed, and there were no limits to judge.
-    Measured,
-    /// All limits were kept, and the benchmark passed.
-    Passed,
-    /// A limit was missed, or the benchmark did not pass.
-    Missed,
-    /// There is too little evidence for an answer.
-    NoAnswer,
-    /// Objects of the run could not be deleted.
-    LeftBehind,
-    /// The run was stopped early.
-    Interrupted,
-    /// The server was unreachable, or accepted none of the credentials.
-    Unreachable,
-    /// A part of the results is missing, such as that of a runner.
-    Incomplete,
-    Failed,
-}
-
-impl Outcome {
-    /// The word for this outcome in reports.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Measured => "measured",
-            Self::Passed => "passed",
-            Self::Missed => "missed",
-            Self::NoAnswer => "no-answer",
-            Self::LeftBehind => "left-behind",
-            Self::Interrupted => "interrupted",
-            Self::Unreachable => "unreachable",
-            Self::Incomplete => "incomplete",
-            Self::Failed => "failed",
-        }
-    }
-
-    pub fn because(self, message: impl Into<String>) -> Answer {
-        Answer {
-            outcome: self.as_str().to_owned(),
-            message: message.into(),
-        }
-    }
-}
 
 /// Facts that the answer depends on and the report does not contain.
 #[derive(Clone, Debug, Default)]
@@ -84,7 +39,7 @@ pub fn give(report: &mut Report, circumstances: &Circumstances) -> Outcome {
         report.thresholds = thresholds;
     }
     let (outcome, message) = decide(report, circumstances);
-    report.answer = outcome.because(message);
+    report.answer = Answer::new(outcome, message);
     outcome
 }
 
@@ -92,7 +47,8 @@ const GENERATOR_LIMIT: &str = "the load generator was the limit, not the server"
 
 /// True if the measured loads were limited by the load generator, so that the numbers do not describe the server.
 fn is_generator_limit(report: &Report) -> bool {
-    report.verdict == "invalid" && !report.is_server_behind()
+    report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
+        && !report.is_server_behind()
 }
 
 /// True if a saturated load generator may have changed the result of the threshold.
@@ -109,21 +65,24 @@ fn said(report: &Report, code: &str) -> Option<String> {
 }
 
 fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
-    let away = said(report, AWAY).filter(|_| report.ended != "completed");
-    let is_failed = report.phases.iter().any(|phase| phase.ended == "failed");
+    let away = said(report, AWAY).filter(|_| !report.is_completed());
+    let is_failed = report
+        .phases
+        .iter()
+        .any(|phase| phase.end_state() == Some(EndState::Failed));
     // If the server is gone, a benchmark fails too; then the server is the reason.
     if let Some(away) = away
         .clone()
-        .filter(|_| report.ended == "failed" && !is_failed)
+        .filter(|_| report.end_state() == Some(EndState::Failed) && !is_failed)
     {
         return (Outcome::Unreachable, away);
     }
-    if report.ended == "failed" {
+    if report.end_state() == Some(EndState::Failed) {
         let mut findings = report.findings.iter();
-        let cause = findings.find(|one| one.severity == "error" && one.code.starts_with(FAILED));
+        let cause = findings.find(|one| one.is_error() && one.code.starts_with(FAILED));
         let cause = cause.map_or_else(String::new, |cause| format!(": {}", cause.message));
         return (
-            Outcome::Failed,
+            Outcome::Error,
             format!("the run failed before its end{cause}"),
         );
     }
@@ -136,7 +95,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
     if let Some(away) = away {
         return (Outcome::Unreachable, away);
     }
-    if report.ended == "interrupted" {
+    if report.end_state() == Some(EndState::Interrupted) {
         let cause = said(report, TIMED_OUT);
         return (
             Outcome::Interrupted,
@@ -145,7 +104,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
     }
     let unsuccessful = if circumstances.is_sum {
         let message = circumstances.unsuccessful.clone();
-        message.map(|message| (Outcome::NoAnswer, message))
+        message.map(|message| (Outcome::Inconclusive, message))
     } else {
         without_success(report)
     };
@@ -154,18 +113,18 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
     }
     if circumstances.is_left_behind {
         return (
-            Outcome::LeftBehind,
+            Outcome::Leftovers,
             "objects of the run could not be deleted".to_owned(),
         );
     }
     if let Some(message) = said(report, "benchmark/failed") {
-        return (Outcome::Missed, message);
+        return (Outcome::Failed, message);
     }
     unsuccessful
         .or_else(|| of_limits(&report.thresholds))
         .or_else(|| Some((Outcome::Passed, said(report, "benchmark/passed")?)))
         .or_else(|| kept(&report.thresholds))
-        .unwrap_or_else(|| (Outcome::Measured, noticed(report)))
+        .unwrap_or_else(|| (Outcome::Completed, noticed(report)))
 }
 
 /// Code of the finding that a load took longer than `--timeout`.
@@ -201,7 +160,7 @@ pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
         format!("; {count} ended in {class}")
     });
     Some((
-        Outcome::NoAnswer,
+        Outcome::Inconclusive,
         format!("none of {due} requests succeeded{most}"),
     ))
 }
@@ -215,7 +174,7 @@ fn of_limits(limits: &[Threshold]) -> Option<(Outcome, String)> {
     match (missed.as_slice(), unknown.as_slice()) {
         ([], []) => None,
         ([one], _) => Some((
-            Outcome::Missed,
+            Outcome::Failed,
             format!("the limit `{}` was missed", one.expression),
         )),
         ([], [one, ..]) => {
@@ -224,12 +183,12 @@ fn of_limits(limits: &[Threshold]) -> Option<(Outcome, String)> {
                 reason => reason,
             };
             Some((
-                Outcome::NoAnswer,
+                Outcome::Inconclusive,
                 format!("the limit `{}` cannot be judged: {why}", one.expression),
             ))
         }
         (missed, _) => Some((
-            Outcome::Missed,
+            Outcome::Failed,
             format!("{} of {all} limits were missed", missed.len()),
         )),
     }
@@ -252,7 +211,7 @@ fn noticed(report: &Report) -> String {
         "these numbers are about the load generator, not about the server".to_owned()
     } else if let Some(unsuccessful) = said(report, "self-check/no-success") {
         unsuccessful
-    } else if report.verdict == "invalid" {
+    } else if report.load_generator_status() == Some(LoadGeneratorStatus::Saturated) {
         let answered = overall.succeeded as f64 / (report.length_ns as f64 / 1e9).max(1e-9);
         format!(
             "the server did not keep up: it answered {answered:.0} requests a second, and more were due"

@@ -166,7 +166,7 @@ fn only_after(mut names: Vec<String>) -> Option<Finding> {
     names.dedup();
     (!names.is_empty()).then(|| {
         let message = format!("new after the change, and so not compared: {}", few(names));
-        Finding::new("info", "compare/new", message)
+        Finding::info("compare/new", message)
     })
 }
 

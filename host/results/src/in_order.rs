@@ -1,6 +1,6 @@
 //! A map that keeps its keys in the order in which they were added.
 
-use std::{borrow::Borrow, collections::HashMap, hash::Hash};
+use std::{collections::HashMap, hash::Hash};
 
 #[derive(Debug, Default)]
 pub(crate) struct InOrder<K, V> {
@@ -26,13 +26,5 @@ impl<K: Clone + Eq + Hash, V: Default> InOrder<K, V> {
     pub(crate) fn entry(&mut self, key: K, most: usize) -> Option<&mut V> {
         let place = self.place(key, most)?;
         self.entries.get_mut(place).map(|(_, value)| value)
-    }
-
-    pub(crate) fn get<Q: Eq + Hash + ?Sized>(&self, key: &Q) -> Option<&V>
-    where
-        K: Borrow<Q>,
-    {
-        let place = *self.places.get(key)?;
-        self.entries.get(place).map(|(_, value)| value)
     }
 }

@@ -5,10 +5,10 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use kperf_load::{
     content_type,
     histogram::TimeHistogram,
-    measure::{Level, Severity, Verdict},
+    measure::{self, Level, Verdict},
     result::{Counters, Ended, Interval, PhaseResult, Samples, Series, counter},
 };
-use kperf_report::{self as report, Metric};
+use kperf_report::{self as report, EndState, LoadGeneratorStatus, Metric, Severity};
 
 use crate::{
     histogram::histogram,
@@ -20,7 +20,7 @@ use crate::{
 pub struct MeasuredPhase {
     pub report: report::Phase,
     /// How far the numbers of the phase can be trusted.
-    pub level: Level,
+    pub level: LoadGeneratorStatus,
     /// The reasons for the level, and why the phase ended early.
     pub findings: Vec<report::Finding>,
     /// From each write to each watch that received its change.
@@ -36,12 +36,12 @@ impl MeasuredPhase {
         let mut findings: Vec<report::Finding> = judged
             .map(|finding| {
                 let severity = match finding.severity {
-                    Severity::Note => "info",
-                    Severity::Warning => "warning",
-                    Severity::Error => "error",
+                    measure::Severity::Note => Severity::Info,
+                    measure::Severity::Warning => Severity::Warning,
+                    measure::Severity::Error => Severity::Error,
                 };
                 let code = format!("self-check/{}", finding.code);
-                report::Finding::new(severity, &code, &*finding.message)
+                report::Finding::with_severity(severity, &code, &*finding.message)
             })
             .collect();
         let early = match &result.ended {
@@ -57,12 +57,16 @@ impl MeasuredPhase {
                 Some((format!("{FAILED}{}", error.code), error.message.clone()))
             }
         };
-        let early = early.map(|(code, message)| report::Finding::new("error", &code, message));
+        let early = early.map(|(code, message)| report::Finding::error(&code, message));
         findings.extend(early);
         findings.extend(ended_watches(result));
         Self {
             report: phase(result, settings),
-            level: verdict.level,
+            level: match verdict.level {
+                Level::Certified => LoadGeneratorStatus::Ok,
+                Level::Suspect => LoadGeneratorStatus::Degraded,
+                Level::Invalid => LoadGeneratorStatus::Saturated,
+            },
             findings,
             watch_delivery: result.watch_delivery.clone(),
         }
@@ -71,7 +75,7 @@ impl MeasuredPhase {
     /// Removes findings of the generator's self-check, for a phase whose numbers are not used for any result. The reason for an
     /// early end is kept.
     pub fn forgive(&mut self) {
-        self.level = Level::Certified;
+        self.level = LoadGeneratorStatus::Ok;
         self.findings.retain(is_early_end);
     }
 
@@ -145,9 +149,10 @@ pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> r
         }));
     }
     let level = phases.iter().map(|phase| phase.level).max();
-    let of_results = results.ended.as_ref().map(ended_text);
-    let mut of_phase = phases.iter().map(|phase| phase.report.ended.as_str());
-    let ended = of_results.or_else(|| of_phase.find(|ended| *ended != "completed"));
+    let ended = results.ended.as_ref().map(end_state).or_else(|| {
+        let mut states = phases.iter().filter_map(|phase| phase.report.end_state());
+        states.find(|state| *state != EndState::Completed)
+    });
     let mut metrics = Vec::new();
     if !phases.is_empty() {
         let sent = phases.iter().map(|one| one.report.counter(counter::SENT));
@@ -177,10 +182,10 @@ pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> r
         documents: results.documents,
         thresholds: Vec::new(),
         phases: phases.iter().map(|phase| phase.report.clone()).collect(),
-        verdict: level.unwrap_or(Level::Certified).as_str().to_owned(),
+        verdict: level.unwrap_or(LoadGeneratorStatus::Ok).to_string(),
         answer: report::Answer::default(),
         findings,
-        ended: ended.unwrap_or("completed").to_owned(),
+        ended: ended.unwrap_or(EndState::Completed).to_string(),
         intervals: Vec::new(),
     }
 }
@@ -209,7 +214,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
             "the server ended {ended} watches before their time: it does so if a client reads too slowly, and with any watch after \
              half an hour or more"
         );
-        report::Finding::new("info", "target/watches-ended", message)
+        report::Finding::info("target/watches-ended", message)
     })
 }
 
@@ -263,7 +268,7 @@ fn all_refused(overall: &report::Series) -> Option<report::Finding> {
         ),
         _ => return None,
     };
-    Some(report::Finding::new("warning", code, message))
+    Some(report::Finding::warning(code, message))
 }
 
 /// A finding if successful responses were no API responses.
@@ -279,11 +284,7 @@ fn foreign_content(overall: &report::Series) -> Option<report::Finding> {
          sign-in page may have responded instead of the API server: check the server URL, the proxy and the credentials",
         overall.sent
     );
-    Some(report::Finding::new(
-        "warning",
-        "target/content-type",
-        message,
-    ))
+    Some(report::Finding::warning("target/content-type", message))
 }
 
 /// Share of failed requests from which on the percentiles no longer describe the requested load.
@@ -303,7 +304,7 @@ fn many_failed(overall: &report::Series) -> Option<report::Finding> {
             "{:.1} % of the requests failed, and how long a failure took is in no percentile, {so}",
             share * 100.0
         );
-        report::Finding::new("warning", "target/failures", message)
+        report::Finding::warning("target/failures", message)
     })
 }
 
@@ -333,7 +334,7 @@ fn phase(result: &PhaseResult, settings: &[(String, String)]) -> report::Phase {
         counters: counters(&result.counters),
         metrics: phase_metrics(result),
         raw: result.raw.as_ref().map(exchanges),
-        ended: ended_text(&result.ended).to_owned(),
+        ended: end_state(&result.ended).to_string(),
     }
 }
 
@@ -466,11 +467,11 @@ fn exchanges(raw: &Samples) -> report::Exchanges {
     }
 }
 
-fn ended_text(ended: &Ended) -> &'static str {
+fn end_state(ended: &Ended) -> EndState {
     match ended {
-        Ended::Completed => "completed",
-        Ended::Interrupted | Ended::Away(_) => "interrupted",
-        Ended::Failed(_) => "failed",
+        Ended::Completed => EndState::Completed,
+        Ended::Interrupted | Ended::Away(_) => EndState::Interrupted,
+        Ended::Failed(_) => EndState::Failed,
     }
 }
 

@@ -157,5 +157,5 @@ impl Merger {
 }
 
 fn absent(message: String) -> Finding {
-    Finding::new("warning", "merge/absent", message)
+    Finding::warning("merge/absent", message)
 }

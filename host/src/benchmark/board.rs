@@ -82,6 +82,10 @@ impl Board {
         now.followed.iter().find_map(|one| one.without_node())
     }
 
+    pub(crate) fn warn(&self, text: &str) {
+        self.say(terminal::format_warning(text));
+    }
+
     pub(crate) fn say(&self, message: String) {
         if self.on_terminal {
             self.now.lock().messages.push(message);

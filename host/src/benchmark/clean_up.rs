@@ -4,6 +4,7 @@ use kperf_cluster::{
     RunId,
     session::cleanup::{self, CleanReport},
 };
+use kperf_report::Severity;
 
 use super::host::Host;
 use crate::{output::live::Live, process::waiter::Waiter};
@@ -26,7 +27,7 @@ impl Host {
         let by_hand = format!("`kperf-host cleanup {}`", kperf_text::flag("--run", run));
         if self.benchmark.keep {
             let message = format!("what the run created was kept; {by_hand} deletes it");
-            conclude("info", "cleanup/kept", message);
+            conclude(Severity::Info, "cleanup/kept", message);
             return false;
         }
         let (cluster, timeout) = (self.session.cluster(), self.benchmark.cleanup_timeout);
@@ -34,10 +35,10 @@ impl Host {
         let report = waiter.wait(cleaned);
         say_clean(&report, run, live);
         for error in &report.errors {
-            conclude("error", "cleanup/error", error.clone());
+            conclude(Severity::Error, "cleanup/error", error.clone());
         }
         for note in &report.notes {
-            conclude("info", "cleanup/note", note.clone());
+            conclude(Severity::Info, "cleanup/note", note.clone());
         }
         if report.left_count > 0 {
             let message = format!(
@@ -45,7 +46,7 @@ impl Host {
                 report.left_count,
                 timeout.as_secs_f64()
             );
-            conclude("error", "cleanup/left", message);
+            conclude(Severity::Error, "cleanup/left", message);
         }
         !report.is_complete()
     }

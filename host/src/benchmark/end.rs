@@ -7,6 +7,7 @@ use std::{
 
 use kperf_cluster::access::grant::Grant;
 use kperf_load::{Stop, request::SourceError, result::Ended};
+use kperf_report::Severity;
 use kperf_runtime::{
     PluginError,
     benchmark::{BenchmarkHost, RunContext, Verdict},
@@ -115,8 +116,12 @@ impl End {
         match self {
             Self::Verdict(verdict) => {
                 let (severity, code, by_default) = match verdict.passed {
-                    true => ("info", "benchmark/passed", "the benchmark passed"),
-                    false => ("error", "benchmark/failed", "the benchmark did not pass"),
+                    true => (Severity::Info, "benchmark/passed", "the benchmark passed"),
+                    false => (
+                        Severity::Error,
+                        "benchmark/failed",
+                        "the benchmark did not pass",
+                    ),
                 };
                 let message = match &*verdict.message {
                     "" => by_default,
@@ -129,13 +134,13 @@ impl End {
                 let message = error.to_string();
                 let details = error.details();
                 let code = format!("plugin/{}", details.code);
-                conclude("error", &code, message.clone());
+                conclude(Severity::Error, &code, message.clone());
                 let wanted = info.wanted_grants.iter();
                 let wanted: Vec<Grant> = wanted.filter_map(|text| text.parse().ok()).collect();
                 if details.plugin_code.as_deref() == Some("denied") && !wanted.is_empty() {
                     let flags = access::flags(&wanted);
                     let message = format!("{name} says that in all it needs {flags}");
-                    conclude("info", "access/wanted", message);
+                    conclude(Severity::Info, "access/wanted", message);
                 }
                 failed(details.code, message)
             }
@@ -144,7 +149,7 @@ impl End {
                     "{name} was ended after {:.0} s, the limit of --timeout",
                     timeout.as_secs_f64()
                 );
-                conclude("error", "plugin/timeout", message.clone());
+                conclude(Severity::Error, "plugin/timeout", message.clone());
                 failed("timeout", message)
             }
             Self::Interrupted => Ended::Interrupted,

@@ -13,6 +13,7 @@ use kperf_cluster::{
     virtual_nodes::nodepool::{self, KWOK_IMAGE, PoolError, PoolEvent, PoolOptions, PoolSpec},
 };
 use kperf_load::Stop;
+use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{NodePool, NodesHost},
@@ -139,7 +140,8 @@ impl Host {
             );
             if self.benchmark.keep {
                 let message = format!("node pool {name} was kept; {by_hand} deletes it");
-                self.reported.conclusion("info", "cleanup/kept", message);
+                self.reported
+                    .conclusion(Severity::Info, "cleanup/kept", message);
                 continue;
             }
             let options = PoolOptions {
@@ -154,7 +156,8 @@ impl Host {
                 Err(error) => {
                     let message = format!("{error}; {by_hand} tries again");
                     live.say(&message);
-                    self.reported.conclusion("error", "cleanup/left", message);
+                    self.reported
+                        .conclusion(Severity::Error, "cleanup/left", message);
                     left = true;
                 }
             }

@@ -155,7 +155,7 @@ impl DryRun {
                     live.say("dry run: the plan is computed on the simulator; the preview queries the target");
                     (dry_run.cluster, dry_run.rehearsed) = (Some(cluster), Some(declared));
                 }
-                Err(failed) if failed.exit == Exit::Target => live.warn(&[failed]),
+                Err(failed) if failed.exit == Exit::Target => live.warn(failed),
                 Err(failed) => return Err(failed),
             }
         }

@@ -2,6 +2,7 @@
 
 use std::time::SystemTime;
 
+use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{PrometheusHost, Sample},
@@ -37,7 +38,7 @@ impl PrometheusHost for Host {
             for warning in prometheus.spelling_warnings(&expression, &run).await {
                 let message = format!("query {expression}: {warning}");
                 self.reported
-                    .finding("warning", "prometheus/warning", message);
+                    .finding(Severity::Warning, "prometheus/warning", message);
             }
             Ok(samples)
         };

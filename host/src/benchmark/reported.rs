@@ -5,7 +5,7 @@ mod judge;
 use std::{sync::Arc, time::Duration};
 
 use kperf_load::result::Ended;
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 use kperf_results::measured::{self, MeasuredPhase, Results};
 use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
@@ -215,7 +215,7 @@ impl Reported {
         }
     }
 
-    pub(crate) fn finding(&self, severity: &str, code: &str, message: String) {
+    pub(crate) fn finding(&self, severity: Severity, code: &str, message: String) {
         let mut kept = self.0.lock();
         if kept.take_if_room(|results| results.findings.len()) {
             kept.results.findings.push(finding(severity, code, message));
@@ -223,7 +223,7 @@ impl Reported {
     }
 
     /// A finding of the host about the end of the run, for which there is always room.
-    pub(crate) fn conclusion(&self, severity: &str, code: &str, message: String) {
+    pub(crate) fn conclusion(&self, severity: Severity, code: &str, message: String) {
         let finding = finding(severity, code, message);
         self.0.lock().results.findings.push(finding);
     }
@@ -325,8 +325,7 @@ impl Reported {
     ) -> (Vec<MeasuredPhase>, Results, RunInfo) {
         let mut kept = std::mem::take(&mut *self.0.lock());
         if kept.left_out > 0 {
-            kept.results.findings.push(report::Finding::new(
-                "warning",
+            kept.results.findings.push(report::Finding::warning(
                 "report/left-out",
                 format!(
                     "the benchmark reported more than a report holds; {} entries were left out",
@@ -348,12 +347,8 @@ impl Reported {
     }
 }
 
-fn finding(severity: &str, code: &str, message: String) -> report::Finding {
-    let severity = match severity {
-        "warning" | "error" => severity,
-        _ => "info",
-    };
-    report::Finding::new(
+fn finding(severity: Severity, code: &str, message: String) -> report::Finding {
+    report::Finding::with_severity(
         severity,
         &cut(code.to_owned(), WORD_BYTES),
         cut(message, TEXT_BYTES),

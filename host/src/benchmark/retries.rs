@@ -27,5 +27,5 @@ pub(super) fn report(by_class: &BTreeMap<String, u64>, results: &mut Results) {
     let message = format!("{total} {noun} of API requests: {}", classes.join(", "));
     results
         .findings
-        .push(report::Finding::new("warning", "api/retries", message));
+        .push(report::Finding::warning("api/retries", message));
 }

@@ -4,6 +4,7 @@ pub(super) mod programs;
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
+use kperf_report::Severity;
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{Judged, ProgramHandle, RunHost, Second},
@@ -86,10 +87,12 @@ impl RunHost for Host {
         if self.benchmark.dry_run && code == preview::INCOMPLETE {
             return self.declare_incomplete(&message);
         }
+        let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
         // Tell the user in time to stop the run: the summary comes after it.
-        if severity == "warning" && !self.has_begun.load(Relaxed) && !self.benchmark.dry_run {
-            self.board.say(format!("warning: {message}"));
+        if severity == Severity::Warning && !self.has_begun.load(Relaxed) && !self.benchmark.dry_run
+        {
+            self.board.warn(&message);
         }
-        self.reported.finding(&severity, &code, message);
+        self.reported.finding(severity, &code, message);
     }
 }

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use kperf_cluster::server_metrics::{Changes, Scrape, ScrapeError, Scraper};
 use kperf_load::{Stop, plan::Target};
+use kperf_report::Severity;
 use kperf_runtime::{
     Failure, async_trait,
     benchmark::{Answered, Bucket, Judged, Measure, ProbeHandle, ReadingHandle, ServersHost},
@@ -134,7 +135,7 @@ impl ReadingHandle for Reading {
             let message = "API servers came, went, restarted or did not answer while their requests were counted: some \
                            are not in the numbers";
             let reported = &self.servers.reported;
-            reported.finding("warning", "servers-incomplete", message.to_owned());
+            reported.finding(Severity::Warning, "servers-incomplete", message.to_owned());
         }
         Ok(rows(&changes))
     }

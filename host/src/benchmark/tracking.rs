@@ -14,7 +14,7 @@ use kperf_cluster::{
     api::Resource,
     track::{self, ObjectRecord, TrackError, TrackOptions, Tracker},
 };
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 use kperf_runtime::{
     Failure, Label, async_trait,
     benchmark::{
@@ -90,8 +90,9 @@ impl Host {
                 None => since = Instant::now(),
                 Some(_) if since.elapsed() < EXPLAIN_AFTER => {}
                 Some(why) => {
-                    self.board.say(format!("warning: {why}"));
-                    self.reported.finding("warning", "benchmark/no-node", why);
+                    self.board.warn(&why);
+                    self.reported
+                        .finding(Severity::Warning, "benchmark/no-node", why);
                     return std::future::pending().await;
                 }
             }

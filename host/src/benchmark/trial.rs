@@ -12,7 +12,7 @@ use std::{
     time::{Duration, Instant, SystemTime},
 };
 
-use kperf_report::{Finding, Phase, Report};
+use kperf_report::{EndState, Finding, Phase, Report, Severity};
 use kperf_results::measured::{self, Results, RunFacts};
 use kperf_runtime::{ConfigError, DataFiles, Plugin, World};
 use serde_json::Value;
@@ -108,7 +108,12 @@ fn waiter() -> Result<Waiter, String> {
 }
 
 fn ended(passed: bool) -> String {
-    if passed { "completed" } else { "failed" }.to_owned()
+    let state = if passed {
+        EndState::Completed
+    } else {
+        EndState::Failed
+    };
+    state.to_string()
 }
 
 impl Check {
@@ -129,14 +134,18 @@ impl Check {
     fn finding(&self) -> Option<Finding> {
         let (severity, code, message) = match &self.outcome {
             Outcome::Passed(_) => return None,
-            Outcome::Failed(wrong) => ("error", "plugin-test", format!("{}: {wrong}", self.name)),
+            Outcome::Failed(wrong) => (
+                Severity::Error,
+                "plugin-test",
+                format!("{}: {wrong}", self.name),
+            ),
             Outcome::Skipped(why) => (
-                "info",
+                Severity::Info,
                 "not-measured",
                 format!("{} is not tested: {why}", self.name),
             ),
         };
-        Some(Finding::new(severity, code, message))
+        Some(Finding::with_severity(severity, code, message))
     }
 }
 

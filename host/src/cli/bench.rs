@@ -51,7 +51,7 @@ pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
         Err(error) => return Ok(super::usage::print(&error)),
     };
     for flag in flags::without_effect(&matches) {
-        live.say(&format!("warning: --{flag} means nothing to {name}"));
+        live.warn(format_args!("--{flag} means nothing to {name}"));
     }
     scenario(&plugin, &matches, plugins, live)
 }

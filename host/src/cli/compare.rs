@@ -5,9 +5,8 @@ use std::{path::PathBuf, slice, time::SystemTime};
 
 use anyhow::{anyhow, bail};
 use clap::Args;
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, Outcome, Report, SIMULATOR_KEY};
 use kperf_results::{
-    answer::Outcome,
     compare::{Tolerance, compare, history},
     terminal::SIMULATED,
 };
@@ -58,7 +57,7 @@ fn of_history(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
     let history = history(&runs, &args.tolerances);
     say(&history.findings, live);
     let outcome = history.outcome();
-    if history.courses.is_empty() && outcome != Outcome::NoAnswer {
+    if history.courses.is_empty() && outcome != Outcome::Inconclusive {
         return Err(nothing()).or_exit(Exit::Usage);
     }
     let text = if args.markdown {
@@ -74,6 +73,9 @@ fn of_history(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
         if let Some(target) = target.filter(|_| is_simulated) {
             let target = target.clone();
             report.environment.insert("target".to_owned(), target);
+            report
+                .environment
+                .insert(SIMULATOR_KEY.to_owned(), true.to_string());
         }
         (report, Vec::new())
     };

@@ -1,10 +1,18 @@
 //! Log lines on standard error, by `-v` and RUST_LOG.
 
+use std::fmt;
+
+use kperf_report::Severity;
 use kperf_text as text;
+use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::{
     filter::{LevelFilter, Targets},
-    fmt::format::debug_fn,
+    fmt::{
+        FmtContext, FormatEvent, FormatFields,
+        format::{Writer, debug_fn},
+    },
     prelude::*,
+    registry::LookupSpan,
 };
 
 use crate::terminal::{self, has_colours};
@@ -28,7 +36,7 @@ pub(super) fn start(verbose: u8, plain: bool) {
         ),
     };
     let from_environment = std::env::var("RUST_LOG").ok();
-    let filter = from_environment.and_then(|targets| targets.parse().ok());
+    let filter: Option<Targets> = from_environment.and_then(|targets| targets.parse().ok());
     let fields = debug_fn(|line, field, value| {
         let value = text::line(&format!("{value:?}"));
         match field.name() {
@@ -36,15 +44,46 @@ pub(super) fn start(verbose: u8, plain: bool) {
             name => write!(line, "{name}={value}"),
         }
     });
-    tracing_subscriber::fmt()
+    let builder = tracing_subscriber::fmt()
         .with_max_level(LevelFilter::TRACE)
         .with_writer(|| terminal::Log)
         .with_ansi(has_colours(plain))
         .fmt_fields(fields.delimited(" "))
         .with_target(verbose > 0)
         // The subscriber would report a closed stderr by eprintln!, which panics then.
-        .log_internal_errors(false)
-        .finish()
-        .with(filter.unwrap_or(from_flag))
-        .init();
+        .log_internal_errors(false);
+    if verbose == 0 && filter.is_none() {
+        builder
+            .event_format(MessageFormat)
+            .finish()
+            .with(from_flag)
+            .init();
+    } else {
+        builder.finish().with(filter.unwrap_or(from_flag)).init();
+    }
+}
+
+/// Formats warnings and errors like all other messages: `warning: …` or `error: …`, without a timestamp.
+struct MessageFormat;
+
+impl<S, N> FormatEvent<S, N> for MessageFormat
+where
+    S: Subscriber + for<'a> LookupSpan<'a>,
+    N: for<'a> FormatFields<'a> + 'static,
+{
+    fn format_event(
+        &self,
+        context: &FmtContext<'_, S, N>,
+        mut writer: Writer<'_>,
+        event: &Event<'_>,
+    ) -> fmt::Result {
+        // The default filter passes no other levels.
+        let severity = match *event.metadata().level() {
+            Level::ERROR => Severity::Error,
+            _ => Severity::Warning,
+        };
+        write!(writer, "{severity}: ")?;
+        context.format_fields(writer.by_ref(), event)?;
+        writeln!(writer)
+    }
 }

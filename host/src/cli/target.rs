@@ -19,7 +19,7 @@ use crate::{
     load::target::{ALLOW_PROTECTED_FLAG, ClusterChoice, TargetChoice},
     process::exit::{Exit, Failed, OrExit as _},
     runner_group::LocalTarget,
-    terminal::say,
+    terminal::warn,
 };
 
 /// Targets that take none of the flags of `--server`.
@@ -118,8 +118,8 @@ impl TargetArgs {
         static WARNED: Once = Once::new();
         if self.token.is_some() {
             WARNED.call_once(|| {
-                say(
-                    "warning: --token: others on this machine can read the arguments of a process; write the token into a file for --token-file, or into the variable KPERF_TOKEN",
+                warn(
+                    "--token: others on this machine can read the arguments of a process; write the token into a file for --token-file, or into the variable KPERF_TOKEN",
                 );
             });
         }

@@ -79,7 +79,7 @@ fn runner_group(
     live: &Live,
 ) -> Result<String, Failed> {
     let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
-    live.warn(&group.warnings);
+    live.warn_all(&group.warnings);
     // Flags of `rg run` may add the image and grants; `check` warns about missing grants.
     let options = GroupOptions {
         image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),
@@ -98,7 +98,7 @@ fn runner_group(
 
 fn rules(file: &Path, live: &Live) -> Result<String, Failed> {
     let queries = Queries::read(file).or_exit(Exit::Usage)?;
-    live.warn(&queries.warnings);
+    live.warn_all(&queries.warnings);
     Ok("rules about metrics, for `kperf-host audit --queries`".to_owned())
 }
 
@@ -120,9 +120,9 @@ fn load_profile(
     // No error, because the command of the run may have queries.
     if let Err(error) = job::check_measured(&job::thresholds(&profile)?) {
         let place = profile.place("thresholds");
-        live.warn(&[format!(
+        live.warn(format!(
             "{place}: {error}; `run` refuses it unless --queries brings that number"
-        )]);
+        ));
     }
     if args.show {
         terminal::write_data(&profile.to_yaml(&resolved).or_exit(Exit::Failure)?)?;
@@ -137,10 +137,10 @@ fn load_profile(
 /// Checks a profile as a run does before it connects. A missing grant is a warning, as the command of the run may have it.
 fn check(profile: &Profile, plugins: &mut Plugins, live: &Live) -> Result<Resolved, Failed> {
     let (resolved, specs) = job::check_profile(profile, plugins)?;
-    live.warn(&resolved.warnings);
+    live.warn_all(&resolved.warnings);
     access::try_out(&specs)?;
     if let Err(missing) = access::check(&specs, &Access::by_user(profile.grants.clone())) {
-        live.warn(&[missing]);
+        live.warn(missing);
     }
     Ok(resolved)
 }

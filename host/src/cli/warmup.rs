@@ -136,8 +136,8 @@ type Cores = BTreeMap<String, Option<u32>>;
 async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
     let scrape = Scraper::find(&resolved.server).await.scrape().await;
     for failure in &scrape.failures {
-        live.say(&format!(
-            "warning: cores of {}: {}",
+        live.warn(format_args!(
+            "cores of {}: {}",
             failure.instance, failure.error
         ));
     }

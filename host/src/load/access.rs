@@ -168,8 +168,7 @@ pub fn needed_elsewhere(noted: &MissingGrants) -> Option<report::Finding> {
     if needs.is_empty() {
         return None;
     }
-    Some(report::Finding::new(
-        "info",
+    Some(report::Finding::info(
         "access/simulator",
         format!(
             "everything was allowed, since the simulator was started for this run; on another server it needs {}",

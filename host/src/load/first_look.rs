@@ -79,8 +79,8 @@ pub fn check(
         if !entry.is_from_file {
             return Err(Exit::Usage.because(anyhow!("{}: {what}", entry.place)));
         }
-        live.say(&format!(
-            "warning: {}: {what}; the server will answer 404",
+        live.warn(format_args!(
+            "{}: {what}; the server will answer 404",
             entry.place
         ));
     }

@@ -23,7 +23,7 @@ use crate::{
     load::source::{self, Entry, PhaseContext},
     process::exit::{Exit, Failed, OrExit as _},
     servers::classify::{self, Classes},
-    terminal::say,
+    terminal::{say, warn},
 };
 
 mod held_watches;
@@ -114,7 +114,7 @@ impl PhaseRunner {
             let warnings = specs
                 .iter()
                 .filter_map(|spec| held_watches::warning(spec, config.conns, max_streams));
-            warnings.for_each(say);
+            warnings.for_each(warn);
         }
         Ok(Self {
             engine,
@@ -173,7 +173,7 @@ impl PhaseRunner {
         let mut phases = Vec::with_capacity(specs.len());
         for spec in specs {
             let phase = self.phase(spec, stop, listener);
-            let completed = phase.report.ended == "completed";
+            let completed = phase.report.is_completed();
             phases.push(phase);
             if !completed {
                 break;

@@ -38,7 +38,7 @@ use crate::{
         exit::{Exit, Failed, OrExit as _},
         waiter::Waiter,
     },
-    terminal::say,
+    terminal::{say, warn},
 };
 
 /// For credentials and the first response of a context that the user did not name.
@@ -51,7 +51,7 @@ const MAX_OBJECTS: usize = 30;
 const MAX_PERMISSIONS: usize = 30;
 const MAX_CAVEATS: usize = 10;
 const UNKNOWN_OBJECTS: &str =
-    "warning: cannot determine which existing objects the run would modify or delete";
+    "cannot determine which existing objects the run would modify or delete";
 
 /// The intents of a load.
 pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
@@ -66,7 +66,7 @@ pub fn print_plan(heading: &str, specs: &[PhaseSpec], has_cluster: bool) -> Inte
         Coverage::Plan
     };
     let samples = sample::sample_all(specs, coverage);
-    print_list(heading, plan::lines(specs, &samples));
+    say(format_list(heading, plan::lines(specs, &samples)));
     sample::merge(&samples)
 }
 
@@ -97,16 +97,14 @@ pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, Faile
         Err(_) => format!("no response within {} s", IMPLICIT_TIMEOUT.as_secs()),
     };
     IS_UNREACHABLE.store(true, Ordering::Relaxed);
-    say(format_args!(
-        "warning: the current context is unreachable: {reason}"
-    ));
+    warn(format_args!("the current context is unreachable: {reason}"));
     Ok(None)
 }
 
 fn reach(choice: &TargetChoice) -> Result<RunTarget, Failed> {
     let target = target::resolve(choice)?;
     for warning in &target.warnings {
-        say(format_args!("warning: {warning}"));
+        warn(warning);
     }
     let waiter = Waiter::new().or_exit(Exit::Failure)?;
     let cluster = target.cluster(&waiter).or_exit(Exit::Target)?;
@@ -160,22 +158,20 @@ pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     if !preview.objects.is_empty() {
         print_objects(&preview.objects);
     } else if intents.has_failed() {
-        say(UNKNOWN_OBJECTS);
+        warn(UNKNOWN_OBJECTS);
     } else {
         say("found no existing object that the run would modify or delete");
     }
     match &preview.missing_permissions {
         Ok(_) if intents.is_empty() => {
-            say("warning: RBAC permissions were not checked: the requests of the run are unknown");
+            warn("RBAC permissions were not checked: the requests of the run are unknown");
         }
         Ok(missing) if missing.is_empty() => say("found no missing RBAC permission"),
-        Ok(missing) => print_list(
-            "warning: missing RBAC permissions:",
+        Ok(missing) => warn(format_list(
+            "missing RBAC permissions:",
             truncated(missing.clone(), MAX_PERMISSIONS),
-        ),
-        Err(reason) => say(format_args!(
-            "warning: RBAC permissions were not checked: {reason}"
         )),
+        Err(reason) => warn(format_args!("RBAC permissions were not checked: {reason}")),
     }
     print_caveats(intents);
 }
@@ -219,11 +215,11 @@ fn print_objects(objects: &[AffectedObject]) {
         .iter()
         .all(|object| object.evidence == Evidence::Addressed);
     let heading = format!(
-        "warning: the run would modify or delete {}{}:",
+        "the run would modify or delete {}{}:",
         if is_certain { "" } else { "up to " },
         kperf_text::count(objects.len(), "existing object")
     );
-    print_list(&heading, lines);
+    warn(format_list(&heading, lines));
 }
 
 fn describe(object: &AffectedObject) -> String {
@@ -253,13 +249,13 @@ fn print_caveats(intents: &Intents) {
 }
 
 /// Names in the lines come from plugins and servers, and must not start lines of their own.
-fn print_list(heading: &str, lines: Vec<String>) {
+fn format_list(heading: &str, lines: Vec<String>) -> String {
     let mut text = kperf_text::line(heading);
     for line in lines {
         text.push_str("\n  ");
         text.push_str(&kperf_text::line(&line));
     }
-    say(text);
+    text
 }
 
 /// The first `max` items, followed by the number of the others.

@@ -50,6 +50,8 @@ impl TargetChoice {
 /// A target that can be dialled.
 #[derive(Clone)]
 pub struct RunTarget {
+    /// True for the simulator, in this process or in another one.
+    pub is_simulator: bool,
     /// For the engine, and for set-up, watches and clean-up, which are never part of a measured load.
     pub server: Target,
     /// Names the kubeconfig's context or the flag, for messages. Holds no secrets.
@@ -75,6 +77,9 @@ impl RunTarget {
     }
 }
 
+/// Name of the context in the kubeconfig that the simulator writes.
+const SIMULATOR_CONTEXT: &str = "kperf-sim";
+
 /// Reads kubeconfig and credentials, or starts the simulator. This is the only way to a cluster, so every command rejects
 /// a protected context and prints its target before the first request.
 pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
@@ -85,6 +90,7 @@ pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
             (loaded, Some(Arc::new(sim)))
         }
     };
+    let is_simulator = sim.is_some() || loaded.context() == Some(SIMULATOR_CONTEXT);
     let waiter = Waiter::new().or_exit(Exit::Target)?;
     let mut resolved = waiter.wait(loaded.resolve()).or_exit(Exit::Target)?;
     if sim.is_some() {
@@ -92,6 +98,7 @@ pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
         resolved.warnings.clear();
     }
     Ok(RunTarget {
+        is_simulator,
         server: resolved.target,
         description: resolved.description,
         warnings: resolved.warnings,

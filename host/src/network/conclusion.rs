@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use kperf_load::result::Ended;
 use kperf_network as net;
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 
 use super::{Limits, table::table};
 use kperf_results::{
@@ -155,13 +155,13 @@ fn threshold(check: &net::Check) -> report::Threshold {
 /// For tolerances without a certain answer.
 fn finding(check: &net::Check) -> Option<report::Finding> {
     let (severity, code) = match &check.outcome {
-        net::Outcome::NotMeasured { .. } => ("error", "network/tolerance-not-measured"),
+        net::Outcome::NotMeasured { .. } => (Severity::Error, "network/tolerance-not-measured"),
         net::Outcome::Compared { difference, .. } if difference.is_certain() == Some(false) => {
-            ("warning", "network/tolerance-uncertain")
+            (Severity::Warning, "network/tolerance-uncertain")
         }
         net::Outcome::Compared { .. } => return None,
     };
-    Some(report::Finding::new(
+    Some(report::Finding::with_severity(
         severity,
         code,
         format!("{}: {}", title(check), verdict(check)),
@@ -193,8 +193,7 @@ fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
     };
     samples(run, &mut results);
     for worker in &run.lost {
-        results.findings.push(report::Finding::new(
-            "error",
+        results.findings.push(report::Finding::error(
             "network/worker-lost",
             format!("worker {worker} was lost and did not come back"),
         ));
@@ -255,8 +254,7 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
         results
             .metrics
             .push(metric("network_error", 1.0, "", &labels));
-        results.findings.push(report::Finding::new(
-            "error",
+        results.findings.push(report::Finding::error(
             &format!("network/{}", error.class),
             format!(
                 "{client} → {server}{}: {}: {}",

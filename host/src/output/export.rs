@@ -268,8 +268,8 @@ impl Open {
             sinks = sinks.of_stranger(run_id);
         }
         if let Err(failure) = sinks.reach().await {
-            terminal::say(format_args!(
-                "warning: output {}: {}; if that stays so, the report is kept in a file",
+            terminal::warn(format_args!(
+                "output {}: {}; if that stays so, the report is kept in a file",
                 output.name, failure.message
             ));
         }

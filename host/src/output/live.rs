@@ -81,9 +81,14 @@ impl Live {
         }
     }
 
-    pub fn warn(&self, warnings: &[impl Display]) {
+    /// Prints a warning, above the progress bar if there is one.
+    pub fn warn(&self, text: impl Display) {
+        self.say(&crate::terminal::format_warning(text));
+    }
+
+    pub fn warn_all(&self, warnings: &[impl Display]) {
         for warning in warnings {
-            self.say(&format!("warning: {warning}"));
+            self.warn(warning);
         }
     }
 

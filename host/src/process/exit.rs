@@ -4,7 +4,7 @@ use std::{fmt, process::ExitCode};
 
 use kperf_cluster::api::{ApiFailure, Code};
 use kperf_pods::LaunchError;
-use kperf_results::answer::Outcome;
+use kperf_report::Outcome;
 
 /// [`Exit::TABLE`] says what each code means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -175,13 +175,14 @@ impl<T, E: Into<anyhow::Error>> OrExit<T> for Result<T, E> {
 impl From<Outcome> for Exit {
     fn from(outcome: Outcome) -> Self {
         match outcome {
-            Outcome::Measured | Outcome::Passed => Self::Success,
-            Outcome::Missed | Outcome::NoAnswer => Self::Missed,
-            Outcome::LeftBehind => Self::LeftBehind,
+            Outcome::Completed | Outcome::Passed => Self::Success,
+            Outcome::Failed | Outcome::Inconclusive => Self::Missed,
+            Outcome::Leftovers => Self::LeftBehind,
             Outcome::Interrupted => Self::Interrupted,
             Outcome::Unreachable => Self::Target,
             Outcome::Incomplete => Self::Failure,
-            Outcome::Failed => Self::Plugin,
+            // `Outcome::Error`; the enum is non-exhaustive.
+            _ => Self::Plugin,
         }
     }
 }

@@ -40,7 +40,7 @@ impl Run {
         let granted = access::listed(&job.access.policy.grants);
         // `disable-compression` of the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
-        live.warn(&target.warnings);
+        live.warn_all(&target.warnings);
         if let Some(source) = &job.prometheus {
             source.check()?;
         }
@@ -65,6 +65,10 @@ impl Run {
     ) -> RunFacts {
         let granted = self.granted.clone();
         let granted = granted.map(|granted| ("grants".to_owned(), granted));
+        let simulator = self
+            .target
+            .is_simulator
+            .then(|| (report::SIMULATOR_KEY.to_owned(), true.to_string()));
         RunFacts {
             run_id: self.id.clone(),
             description: self.job.description.clone(),
@@ -72,6 +76,7 @@ impl Run {
             server: self.target.server.url(),
             environment: self::environment(&self.target.description)
                 .into_iter()
+                .chain(simulator)
                 .chain(granted)
                 .chain(environment)
                 .collect(),

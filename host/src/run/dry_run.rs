@@ -11,7 +11,7 @@ use crate::{
     },
     output::export::ExportTarget,
     process::exit::{Exit, Failed},
-    terminal::say,
+    terminal::warn,
 };
 
 /// Contacts no cluster, and opens no output.
@@ -32,7 +32,7 @@ pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     let cluster = match preview::dry_run_cluster(&job.target) {
         // Scripts check a load offline with the command line of the real run.
         Err(failed) if failed.exit == Exit::Target => {
-            say(format_args!("warning: the target is unreachable: {failed}"));
+            warn(format_args!("the target is unreachable: {failed}"));
             None
         }
         cluster => cluster?,

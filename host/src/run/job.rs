@@ -71,9 +71,7 @@ impl Job {
 /// With `lenient`, unknown keys are warnings.
 pub fn read_profile(path: &Path, lenient: bool, live: &Live) -> Result<Profile, Failed> {
     let read = profile::read(path, lenient).or_exit(Exit::Usage)?;
-    for warning in &read.warnings {
-        live.say(&format!("warning: {warning}"));
-    }
+    live.warn_all(&read.warnings);
     Ok(read.profile)
 }
 
@@ -88,9 +86,7 @@ pub fn of_profile(
     live: &Live,
 ) -> Result<(Job, Vec<PhaseSpec>), Failed> {
     let resolved = profile.resolve().or_exit(Exit::Usage)?;
-    for warning in &resolved.warnings {
-        live.say(&format!("warning: {warning}"));
-    }
+    live.warn_all(&resolved.warnings);
     let specs = specs(profile, &resolved, plugins)?;
     resolved.configure(&mut config);
     let access = Access::by_user(profile.grants.clone());

@@ -180,14 +180,13 @@ fn build_report(
     report.findings.extend(server.findings);
     report.findings.extend(needed);
     // The load may have completed in the moment of its time limit.
-    let timed_out_after = timed_out_after.filter(|_| report.ended != "completed");
+    let timed_out_after = timed_out_after.filter(|_| !report.is_completed());
     report.findings.extend(timed_out_after.map(timed_out));
     report
 }
 
 fn timed_out(timeout: Duration) -> report::Finding {
-    report::Finding::new(
-        "error",
+    report::Finding::error(
         TIMED_OUT,
         format!(
             "the load was ended after {:.0} s, the limit of --timeout",

@@ -174,7 +174,7 @@ impl Gathering {
             report.report.findings.extend(
                 clocks
                     .iter()
-                    .map(|text| Finding::new("warning", "runner-group/clocks", text.clone())),
+                    .map(|text| Finding::warning("runner-group/clocks", text.clone())),
             );
             report
         });

@@ -15,6 +15,7 @@ use kperf_pods::{
     ClusterStore, DeliverError, DirectoryStore, Mail, MailState, Place, Store,
     group::{MeetError, PROFILE_FILE, Plan, meet, unpack},
 };
+use kperf_report::Finding;
 use serde_json::{Value, json};
 
 use super::local::FOLDER_PREFIX;
@@ -289,11 +290,13 @@ fn without_raw_data(report: &[u8], why: &DeliverError) -> Option<Vec<u8>> {
     if !is_smaller {
         return None;
     }
-    report["findings"].as_array_mut()?.push(json!({
-        "severity": "warning",
-        "code": "runner-group/raw-data",
-        "message": format!("the single exchanges are left out of the report: {why}; give the group more (reportParts)"),
-    }));
+    let finding = Finding::warning(
+        "runner-group/raw-data",
+        format!(
+            "the single exchanges are left out of the report: {why}; give the group more (reportParts)"
+        ),
+    );
+    report["findings"].as_array_mut()?.push(json!(finding));
     serde_json::to_vec(&report).ok()
 }
 

@@ -19,7 +19,7 @@ use kperf_pods::{
 use super::{Group, Outcome, local::Locally, outcome::MissingRunner};
 use crate::{
     process::exit::{Exit, Failed},
-    terminal::say,
+    terminal::warn,
 };
 
 /// Enough time to pull images and to add nodes.
@@ -224,8 +224,8 @@ pub async fn start_in_cluster(
     if let Ok(Some((major, minor))) = cluster.version().await
         && (major, minor) < WITHOUT_RESTARTS
     {
-        say(format_args!(
-            "warning: runner group {}: this cluster has Kubernetes {major}.{minor}; before 1.29 a runner that fails is started \
+        warn(format_args!(
+            "runner group {}: this cluster has Kubernetes {major}.{minor}; before 1.29 a runner that fails is started \
              again, in vain, and after six failures Kubernetes ends the other runners, too",
             spec.name
         ));

@@ -16,7 +16,7 @@
 //!   for a simulator in this process, which shares the client's cores.
 
 use kperf_cluster::server_metrics::{Origin, RequestKey, ScrapeError};
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 
 use super::{
     Observed, finding,
@@ -43,11 +43,19 @@ pub(super) fn of_looks(observed: &Observed) -> Vec<report::Finding> {
         .any(|sample| sample.cut)
     {
         let message = "the server shows more kinds of requests than are kept; some are missing";
-        findings.push(finding("warning", "metrics-cut", message.to_owned()));
+        findings.push(finding(
+            Severity::Warning,
+            "metrics-cut",
+            message.to_owned(),
+        ));
     }
     if observed.begins_early && !observed.before.samples.is_empty() {
         let message = "the server could not be looked at between the agreement on a start and the start: its numbers also hold what was done to get the runners ready";
-        findings.push(finding("info", "window-begins-early", message.to_owned()));
+        findings.push(finding(
+            Severity::Info,
+            "window-begins-early",
+            message.to_owned(),
+        ));
     }
     findings.extend(of_instances(observed));
     findings
@@ -55,7 +63,11 @@ pub(super) fn of_looks(observed: &Observed) -> Vec<report::Finding> {
 
 fn of_failures(observed: &Observed) -> Vec<report::Finding> {
     let mut findings = Vec::new();
-    let missing = if observed.asked { "warning" } else { "info" };
+    let missing = if observed.asked {
+        Severity::Warning
+    } else {
+        Severity::Info
+    };
     let looks = [&observed.before, &observed.after];
     let seen = looks.iter().any(|look| !look.samples.is_empty());
     let mut said: Vec<String> = Vec::new();
@@ -68,7 +80,7 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
             );
             if !said.contains(&failure.instance) {
                 said.push(failure.instance.clone());
-                findings.push(finding("info", "instance-out-of-reach", message));
+                findings.push(finding(Severity::Info, "instance-out-of-reach", message));
             }
             continue;
         }
@@ -82,7 +94,7 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
         };
         let message = format!("no numbers of the server at {}: {text}", failure.instance);
         findings.push(finding(
-            if seen { "warning" } else { missing },
+            if seen { Severity::Warning } else { missing },
             code,
             message,
         ));
@@ -101,7 +113,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
             "the API server at {} began its counters anew during the run, as after a restart; what it did before that is missing from its numbers",
             change.instance
         );
-        findings.push(finding("warning", "instance-restarted", message));
+        findings.push(finding(Severity::Warning, "instance-restarted", message));
     }
     // An instance whose scrape failed has a finding above.
     let failed = |instance: &String| {
@@ -122,7 +134,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
             let message = format!(
                 "the API server instance at {instance} {what}: it came or went, or a load balancer chooses among several; its numbers are missing"
             );
-            findings.push(finding("warning", "instance-changed", message));
+            findings.push(finding(Severity::Warning, "instance-changed", message));
         }
     }
     if !observed.in_process {
@@ -135,7 +147,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
                     "the API server at {} used {used:.1} of its {cores} cores all the time: it was the limit",
                     change.instance
                 );
-                findings.push(finding("info", "cpu-used-up", message));
+                findings.push(finding(Severity::Info, "cpu-used-up", message));
             }
         }
     }
@@ -166,7 +178,7 @@ pub(super) fn of_loads(observed: &Observed, sent: &Sent) -> Vec<report::Finding>
         let theirs = counters.requests.get(key).cloned().unwrap_or_default();
         if all_seen && theirs.count() < ours.answered as f64 {
             findings.push(finding(
-                "warning",
+                Severity::Warning,
                 "fewer-requests",
                 format!(
                     "{what}: {} were answered, but the server counted only {}; are there instances behind {} that were not asked, or another server before it?",
@@ -207,7 +219,7 @@ fn times(
         let here = here as f64 / 1e9;
         if here > 2.0 * there.at_most && here > there.at_most + FLOOR_SECONDS {
             return Some(finding(
-                "warning",
+                Severity::Warning,
                 "client-sees-more",
                 format!(
                     "{what}: the server took at most {} for {name} of them, but here it was {}: the rest was spent on the network, in a proxy, in this client, or waiting for a core of the server",
@@ -218,7 +230,7 @@ fn times(
         }
         if there.above > 1.5 * here && there.above > here + FLOOR_SECONDS {
             return Some(finding(
-                "warning",
+                Severity::Warning,
                 "server-sees-more",
                 format!(
                     "{what}: {name} of them took at most {} here, but the server says more than {}: the two did not measure the same requests",

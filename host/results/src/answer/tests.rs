@@ -49,7 +49,7 @@ fn given(mut report: Report) -> (Outcome, String) {
 #[test]
 fn without_a_success_nothing_was_measured() {
     let (outcome, message) = given(load(0, "http/404"));
-    assert_eq!(outcome, Outcome::NoAnswer);
+    assert_eq!(outcome, Outcome::Inconclusive);
     assert_eq!(
         message,
         "none of 100 requests succeeded; 100 ended in answer 404"
@@ -58,12 +58,12 @@ fn without_a_success_nothing_was_measured() {
     let mut refused = load(0, "http/401");
     refused.phases[0].counters = counts([(counter::DROPPED, 5)]);
     assert_eq!(given(refused).0, Outcome::Unreachable);
-    assert_eq!(given(load(1, "http/401")).0, Outcome::Measured);
+    assert_eq!(given(load(1, "http/401")).0, Outcome::Completed);
 
     // Changes made by a benchmark are not a load.
     let mut changes = load(0, "http/409");
     changes.phases[0].settings = labels([("kind", "bulk")]);
-    assert_eq!(given(changes).0, Outcome::Measured);
+    assert_eq!(given(changes).0, Outcome::Completed);
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn a_slow_load_generator_keeps_no_limit_and_misses_none() {
         report.findings = vec![error("self-check/send-lag", "late")];
         assert_eq!(
             give(&mut report, &Circumstances::default()),
-            Outcome::NoAnswer
+            Outcome::Inconclusive
         );
         assert!(!report.thresholds[0].passed);
         assert_eq!(report.thresholds[0].reason, GENERATOR_LIMIT);
@@ -102,13 +102,13 @@ fn limits_are_kept_missed_or_not_judged() {
         limit(Some(2.0), false),
         limit(None, false),
     );
-    assert_eq!(judged(&[]), (Outcome::Measured, String::new()));
+    assert_eq!(judged(&[]), (Outcome::Completed, String::new()));
     assert_eq!(judged(std::slice::from_ref(&kept)).0, Outcome::Passed);
     let (outcome, message) = judged(&[kept.clone(), unknown.clone()]);
-    assert_eq!(outcome, Outcome::NoAnswer);
+    assert_eq!(outcome, Outcome::Inconclusive);
     assert!(message.ends_with("nothing was measured"), "{message}");
     let (outcome, message) = judged(&[kept, missed.clone(), missed, unknown]);
-    assert_eq!(outcome, Outcome::Missed);
+    assert_eq!(outcome, Outcome::Failed);
     assert_eq!(message, "2 of 4 limits were missed");
 }
 
@@ -129,14 +129,14 @@ fn the_worst_is_the_answer() {
         ..Circumstances::default()
     };
     for (mut report, circumstances, expected) in [
-        (ended("failed"), &missing, Outcome::Failed),
+        (ended("failed"), &missing, Outcome::Error),
         (ended("interrupted"), &missing, Outcome::Incomplete),
         (ended("interrupted"), &left, Outcome::Interrupted),
-        (ended("completed"), &left, Outcome::LeftBehind),
+        (ended("completed"), &left, Outcome::Leftovers),
         (
             ended("completed"),
             &Circumstances::default(),
-            Outcome::Missed,
+            Outcome::Failed,
         ),
     ] {
         assert_eq!(give(&mut report, circumstances), expected);
@@ -145,7 +145,7 @@ fn the_worst_is_the_answer() {
     let mut both = ended("failed");
     both.phases[0].ended = "failed".to_owned();
     both.findings = vec![error(AWAY, "no connection for 300 s")];
-    assert_eq!(given(both).0, Outcome::Failed);
+    assert_eq!(given(both).0, Outcome::Error);
     // The server went away during a load, and during a benchmark that failed because of it.
     for end in ["interrupted", "failed"] {
         let mut report = ended(end);
@@ -161,7 +161,7 @@ fn the_worst_is_the_answer() {
 fn a_benchmark_answers_for_itself() {
     for (code, expected) in [
         ("benchmark/passed", Outcome::Passed),
-        ("benchmark/failed", Outcome::Missed),
+        ("benchmark/failed", Outcome::Failed),
     ] {
         let mut report = load(100, "");
         report.findings = vec![error(code, "search: 940 a second")];
@@ -173,12 +173,12 @@ fn a_benchmark_answers_for_itself() {
 fn saturated_generator_does_not_excuse_server_errors() {
     const TIMEOUT: &str = "connection/request deadline exceeded";
     for (expression, class, expected) in [
-        ("errors ratio < 1%", "http/500", Outcome::Missed),
-        ("errors count == 0", "http/429", Outcome::Missed),
-        ("failed <= 5", "connection/EOF", Outcome::Missed),
-        ("errors ratio < 1%", TIMEOUT, Outcome::NoAnswer),
+        ("errors ratio < 1%", "http/500", Outcome::Failed),
+        ("errors count == 0", "http/429", Outcome::Failed),
+        ("failed <= 5", "connection/EOF", Outcome::Failed),
+        ("errors ratio < 1%", TIMEOUT, Outcome::Inconclusive),
         // The threshold holds, but the server did not get the planned load.
-        ("errors ratio < 50%", "http/500", Outcome::NoAnswer),
+        ("errors ratio < 50%", "http/500", Outcome::Inconclusive),
     ] {
         let mut report = load(80, class);
         report.verdict = "invalid".to_owned();

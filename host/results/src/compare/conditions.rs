@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use kperf_report::{Finding, Phase, Report};
+use kperf_report::{Finding, Phase, Report, Severity};
 
 use super::numbers::loads;
 
@@ -68,8 +68,8 @@ pub(super) fn unlike(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
     }
     let mut findings = Vec::new();
     for (conditions, severity, code) in [
-        (&settings, "warning", "compare/settings"),
-        (&facts, "info", "compare/conditions"),
+        (&settings, Severity::Warning, "compare/settings"),
+        (&facts, Severity::Info, "compare/conditions"),
     ] {
         let differing: Vec<String> = conditions
             .iter()
@@ -77,7 +77,7 @@ pub(super) fn unlike(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
             .collect();
         if !differing.is_empty() {
             let message = format!("the runs are not alike: {}", differing.join("; "));
-            findings.push(Finding::new(severity, code, message));
+            findings.push(Finding::with_severity(severity, code, message));
         }
     }
     findings
@@ -102,7 +102,7 @@ pub(super) fn not_in_turns(before: &[&Report], after: &[&Report]) -> Option<Find
     let in_blocks = is_first(&before, &after) || is_first(&after, &before);
     (in_blocks && before.len() + after.len() > 2).then(|| {
         let message = "the runs were not made in turns: whatever else changed in between is in the difference";
-        Finding::new("info", "compare/not-in-turns", message)
+        Finding::info("compare/not-in-turns", message)
     })
 }
 

@@ -129,7 +129,7 @@ fn gone(known: &[Values], runs: usize) -> Option<Finding> {
             "the newest runs do not have these any more, so they are not judged: {}",
             few(names)
         );
-        Finding::new("warning", "compare/gone", message)
+        Finding::warning("compare/gone", message)
     })
 }
 

@@ -157,7 +157,7 @@ impl FromStr for Measure {
 /// All numbers of a report. A name occurs at most once per measure.
 pub(super) fn numbers(report: &Report) -> Vec<Number> {
     let mut all = Numbers(Vec::new());
-    let is_busy = |one: &Finding| one.severity == "error" && one.code == "self-check/shard-cpu";
+    let is_busy = |one: &Finding| one.is_error() && one.code == "self-check/shard-cpu";
     let least = if report.findings.iter().any(is_busy) {
         0.0
     } else {
@@ -195,7 +195,7 @@ pub(super) fn numbers(report: &Report) -> Vec<Number> {
 pub(super) fn has_success(report: &Report) -> bool {
     let is_failure = |one: &Finding| {
         let is_of_server = matches!(&*one.code, "self-check/dropped" | "self-check/no-success");
-        one.severity == "error" && is_of_server
+        one.is_error() && is_of_server
     };
     !report.findings.iter().any(is_failure)
         || loads(report).any(|(_, load)| load.overall.succeeded > 0)

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use kperf_report::{Finding, Report};
+use kperf_report::{Finding, LoadGeneratorStatus, Report};
 
 use super::{
     few,
@@ -28,13 +28,14 @@ pub(super) fn without_success(reports: &[Report]) -> Vec<&Report> {
 fn is_about_server(report: &Report) -> bool {
     let has_errors = errors(report).next().is_some();
     let is_known = has_errors && errors(report).all(|error| is_measured(report, error));
-    report.ended == "completed" && (report.verdict != "invalid" || is_known)
+    report.is_completed()
+        && (report.load_generator_status() != Some(LoadGeneratorStatus::Saturated) || is_known)
 }
 
 /// Errors that the load generator found in its own measurements. Other errors do not affect the numbers.
 fn errors(report: &Report) -> impl Iterator<Item = &Finding> {
     let findings = report.findings.iter();
-    findings.filter(|one| one.severity == "error" && one.code.starts_with("self-check/"))
+    findings.filter(|one| one.is_error() && one.code.starts_with("self-check/"))
 }
 
 /// True if the report shows how much this error changed its numbers.
@@ -78,14 +79,14 @@ pub(super) fn left_out(given: &[Report], kept: &[&Report], side: &str) -> Vec<Fi
             given.len(),
             few(names)
         );
-        Finding::new("warning", LEFT_OUT, message)
+        Finding::warning(LEFT_OUT, message)
     });
     reasons.collect()
 }
 
 /// Why a run was left out, as a code and as text.
 fn reason(report: &Report) -> (&str, &str) {
-    if report.ended != "completed" {
+    if !report.is_completed() {
         return ("ended", "the run did not complete");
     }
     match errors(report).find(|error| !is_measured(report, error)) {

@@ -2,14 +2,11 @@
 
 use std::{fmt, time::SystemTime};
 
-use kperf_report::{Finding, Metric, Report, Threshold, labels};
+use kperf_report::{Answer, Finding, Metric, Outcome, Report, Threshold, labels};
 use kperf_text::Amount;
 
 use super::{Comparison, Row, Verdict, runs::LEFT_OUT};
-use crate::{
-    answer::Outcome,
-    measured::{self, Results, RunFacts},
-};
+use crate::measured::{self, Results, RunFacts};
 
 /// Code of findings that exporters of test results count as skipped tests.
 const NOT_MEASURED: &str = "not-measured";
@@ -21,9 +18,9 @@ impl Comparison {
     pub fn outcome(&self) -> Outcome {
         let is_enough = |kept: usize, given: usize| kept >= 2 && 2 * kept >= given;
         if !is_enough(self.runs.0, self.given.0) || !is_enough(self.runs.1, self.given.1) {
-            Outcome::NoAnswer
+            Outcome::Inconclusive
         } else if self.is_worse() {
-            Outcome::Missed
+            Outcome::Failed
         } else {
             Outcome::Passed
         }
@@ -33,7 +30,7 @@ impl Comparison {
     pub fn summary(&self) -> String {
         let ((before, after), (all_before, all_after)) = (self.runs, self.given);
         let runs = if before == 1 { "run" } else { "runs" };
-        let has_answer = self.outcome() != Outcome::NoAnswer;
+        let has_answer = self.outcome() != Outcome::Inconclusive;
         if self.runs == self.given {
             let what = if has_answer {
                 self.changes()
@@ -66,9 +63,7 @@ impl Comparison {
 
     /// Converts the comparison to a report for exporters.
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
-        let answer = self
-            .outcome()
-            .because(message(&self.summary(), &self.findings));
+        let answer = Answer::new(self.outcome(), message(&self.summary(), &self.findings));
         let rows: Vec<&Row> = self.rows.iter().collect();
         Report {
             answer,
@@ -110,7 +105,7 @@ pub(super) fn report(
             "{} {} is not judged: {}",
             row.name, row.measure, row.verdict
         );
-        Finding::new("info", NOT_MEASURED, message)
+        Finding::info(NOT_MEASURED, message)
     }));
     let facts = RunFacts {
         run_id,

@@ -1,7 +1,6 @@
-use kperf_report::{Histogram, Phase, Quantiles, Series, labels};
+use kperf_report::{Histogram, Outcome, Phase, Quantiles, Series, labels};
 
 use super::*;
-use crate::answer::Outcome;
 
 /// Normally distributed numbers, the same in each test run: sums of twelve uniform ones.
 struct Draws(u64);
@@ -117,7 +116,7 @@ fn with_one_run_on_each_side_nobody_can_tell() {
     let told = compare(&one(0.020), &one(0.100), &[]);
     let verdict = verdict(&told, "a", Measure::P50);
     assert_eq!(verdict, Verdict::CannotTell(Some(4)));
-    assert_eq!(told.outcome(), Outcome::NoAnswer);
+    assert_eq!(told.outcome(), Outcome::Inconclusive);
     assert_eq!(
         told.summary(),
         "no answer: how far runs vary takes several to see; make five on each side, in turns (1 run before, 1 after)"
@@ -171,7 +170,7 @@ fn late_sends_matter_where_they_could_change_the_answer() {
     assert_eq!((told.runs, told.outcome()), ((5, 5), Outcome::Passed));
     // These runs look six times slower, but only because of the lag.
     let told = compare(&quiet, &late_and(0.010, &mut draws), &[]);
-    assert_eq!(told.outcome(), Outcome::NoAnswer, "{told:#?}");
+    assert_eq!(told.outcome(), Outcome::Inconclusive, "{told:#?}");
     let says = "no answer: 5 of 5 runs before and 0 of 5 after are of use";
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
@@ -425,7 +424,7 @@ fn a_history_without_its_newest_runs_has_no_answer() {
     assert!(says.ends_with(" (10 of 12 runs)"), "{says}");
     runs[10].ended = "interrupted".to_owned();
     let told = history(&runs, &[]);
-    assert_eq!(told.outcome(), Outcome::NoAnswer);
+    assert_eq!(told.outcome(), Outcome::Inconclusive);
     let says = "no answer: the newest runs are of no use";
     assert!(told.summary().starts_with(says), "{}", told.summary());
     assert_eq!(
@@ -439,7 +438,7 @@ fn a_history_without_its_newest_runs_has_no_answer() {
 fn nights_without_a_success_are_worse() {
     let mut draws = Draws(10);
     let mut runs = nights(&[0.020; 12], &mut draws);
-    for (night, outcome) in [(11, Outcome::Passed), (10, Outcome::Missed)] {
+    for (night, outcome) in [(11, Outcome::Passed), (10, Outcome::Failed)] {
         let run = &mut runs[night];
         run.verdict = "invalid".to_owned();
         run.findings

@@ -28,7 +28,7 @@ impl Merged {
                 "{lines} of {count} runners have their own numbers in the report: those that ended early, failed most \
                  or were slowest"
             );
-            let finding = Finding::new("info", "merge/runners", message);
+            let finding = Finding::info("merge/runners", message);
             report.findings.push(finding);
         }
         let mut limits: Vec<ThresholdSpec> = Vec::new();
@@ -41,7 +41,7 @@ impl Merged {
                         "the threshold `{}` cannot be evaluated on merged data, so it keeps the worst result of the single runs",
                         threshold.expression
                     );
-                    let finding = Finding::new("warning", "merge/threshold", message);
+                    let finding = Finding::warning("merge/threshold", message);
                     report.findings.push(finding);
                     stored.push(threshold);
                 }
@@ -85,7 +85,7 @@ impl Judged {
                 "{}: not judged, as nobody asked the server while the runners were at work; `rg run` does with --wait or --local",
                 limit.expression()
             );
-            let finding = Finding::new("warning", "server/limit-not-judged", message);
+            let finding = Finding::warning("server/limit-not-judged", message);
             report.findings.push(finding);
         }
         self.evaluate();

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use kperf_report::{Metric, Report, labels};
+use kperf_report::{EndState, Metric, Report, labels};
 
 use crate::measured::per_second;
 
@@ -35,7 +35,7 @@ pub struct RunnerLine {
     pub failed: u64,
     /// p99 of the response time; none if no request succeeded.
     pub p99_ns: Option<u64>,
-    pub ended: String,
+    pub ended: Option<EndState>,
 }
 
 impl RunnerLine {
@@ -52,7 +52,7 @@ impl RunnerLine {
             sent: report.overall.sent,
             failed: report.overall.failed,
             p99_ns: report.overall.response_time.quantile_ns(0.99),
-            ended: report.ended.clone(),
+            ended: report.end_state(),
         }
     }
 
@@ -88,7 +88,7 @@ pub(super) fn standing_out(runners: Vec<RunnerLine>, most: usize) -> Vec<RunnerL
     }
     let weight = |line: &RunnerLine| {
         (
-            line.ended != "completed",
+            line.ended != Some(EndState::Completed),
             line.failed,
             line.p99_ns.unwrap_or(u64::MAX),
         )

@@ -1,9 +1,9 @@
 //! Carries the results of the merged runs into the merged report, where its numbers alone would lose them.
 
-use kperf_report::Report;
+use kperf_report::{Outcome, Report};
 
 use super::texts::Names;
-use crate::answer::{Circumstances, Outcome, without_success};
+use crate::answer::{Circumstances, without_success};
 
 #[derive(Debug, Default)]
 pub(super) struct Outcomes {
@@ -25,8 +25,8 @@ impl Outcomes {
     /// Failed and interrupted runs, thresholds and the results of benchmarks need no entry here: the merged report has them.
     /// Reports of the first release have no result, and their runs exited with 0 even without a successful request.
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
-        let is = |outcome: Outcome| report.answer.outcome == outcome.as_str();
-        self.is_left_behind |= is(Outcome::LeftBehind);
+        let is = |outcome: Outcome| report.answer.outcome() == Some(outcome);
+        self.is_left_behind |= is(Outcome::Leftovers);
         // A run that is inconclusive only because of a threshold is evaluated again, on the merged numbers.
         let is_unsuccessful = || {
             without_success(report).is_some()
@@ -36,7 +36,7 @@ impl Outcomes {
             &mut self.unreachable
         } else if is(Outcome::Incomplete) {
             &mut self.incomplete
-        } else if is(Outcome::NoAnswer) && is_unsuccessful() {
+        } else if is(Outcome::Inconclusive) && is_unsuccessful() {
             &mut self.unsuccessful
         } else {
             return;

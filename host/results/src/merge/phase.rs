@@ -1,22 +1,19 @@
 //! Merges one phase of all runners.
 
-use kperf_report::{Counts, Exchanges, Phase};
+use kperf_report::{Counts, EndState, Exchanges, Phase};
 
 use super::{
     metrics::Metrics,
     periods::Periods,
     profile::add_settings,
     raw,
-    texts::{Facts, Texts},
+    texts::{Facts, Worst},
 };
 use crate::{
     histogram::Decoded,
     measured::{achieved_rate, cpu_per_request},
     sum::{SeriesSum, SumsByName, add_counts},
 };
-
-/// How runs and phases may end, from good to bad.
-pub(super) const ENDS: [&str; 3] = ["completed", "interrupted", "failed"];
 
 #[derive(Debug, Default)]
 pub(super) struct PhaseSum {
@@ -28,8 +25,7 @@ pub(super) struct PhaseSum {
     settings: Facts,
     pub(super) metrics: Metrics,
     series: SumsByName,
-    /// The runners for each of [`ENDS`].
-    ended: Texts<3>,
+    ended: Worst<EndState>,
     /// True if only some reports contain single exchanges. Then none are kept, because percentiles computed from a part of the
     /// requests would be wrong without any sign of it.
     pub(super) is_raw_partial: bool,
@@ -37,12 +33,12 @@ pub(super) struct PhaseSum {
 
 impl PhaseSum {
     pub(super) fn add(&mut self, runner: &str, phase: Phase, decoded: &Decoded) {
+        self.ended.add(runner, phase.end_state());
         self.periods
             .add(phase.start_unix_us, phase.length_ns, &phase.metrics);
         add_settings(&mut self.settings, runner, &phase.settings);
         add_counts(&mut self.counters, &phase.counters);
         self.metrics.add(runner, phase.metrics);
-        self.ended.add_word(ENDS, runner, &phase.ended);
         let places = self.series.add(&phase.series, decoded);
         if self.runners == 0 {
             self.raw = phase.raw.as_ref().map(|_| Exchanges::default());
@@ -74,7 +70,7 @@ impl PhaseSum {
             name,
             start_unix_us: self.periods.start_unix_us(),
             length_ns,
-            ended: self.ended.worst(ENDS).0.to_owned(),
+            ended: self.ended.status.to_string(),
             settings: self.settings.finish(),
             metrics,
             overall,

@@ -43,7 +43,7 @@ impl Profile {
             runner: runner.to_owned(),
             plugins: plugins(report),
             phases: phases.collect(),
-            is_whole: report.ended == "completed",
+            is_whole: report.is_completed(),
         }
     }
 
@@ -59,7 +59,7 @@ impl Profile {
         }
         let found: Vec<&str> = phases(report).map(|phase| phase.name.as_str()).collect();
         let expected: Vec<&str> = self.phases.iter().map(|(name, _)| name.as_str()).collect();
-        let is_whole = report.ended == "completed";
+        let is_whole = report.is_completed();
         let fits = found == expected
             || (!is_whole && expected.starts_with(&found))
             || (!self.is_whole && found.starts_with(&expected));

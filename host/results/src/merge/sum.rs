@@ -3,7 +3,8 @@
 use std::collections::HashMap;
 
 use kperf_report::{
-    Distribution, Finding, Labels, Metric, Phase, Plugin, Report, SCHEMA, Threshold,
+    Distribution, EndState, Finding, Labels, LoadGeneratorStatus, Metric, Phase, Plugin, Report,
+    SCHEMA, Threshold,
 };
 
 use super::{
@@ -13,8 +14,8 @@ use super::{
     metrics::Metrics,
     outcomes::Outcomes,
     periods::Periods,
-    phase::{ENDS, PhaseSum},
-    texts::{Facts, Findings, Texts},
+    phase::PhaseSum,
+    texts::{Facts, Findings, Texts, Worst},
 };
 use crate::{
     histogram::Decoded,
@@ -25,8 +26,6 @@ use crate::{
 
 /// Most distinct phases; also most distinct distributions, plugins and limits. Further ones are left out.
 const MOST: usize = 10_000;
-/// Levels of trust, from good to bad.
-const VERDICTS: [&str; 3] = ["certified", "suspect", "invalid"];
 
 #[derive(Debug, Default)]
 pub(super) struct Sum {
@@ -51,8 +50,8 @@ pub(super) struct Sum {
     distributions: InOrder<(String, Labels), (Times, u64)>,
     /// Number of objects in the reports. Tables of objects are not merged.
     objects: usize,
-    verdict: Texts<3>,
-    ended: Texts<3>,
+    verdict: Worst<LoadGeneratorStatus>,
+    ended: Worst<EndState>,
     findings: Findings,
     intervals: Intervals,
     has_unwanted_raw: bool,
@@ -71,9 +70,9 @@ impl Sum {
         self.periods
             .add(report.start_unix_us, report.length_ns, &report.metrics);
         self.has_more_than_phases |= report.length_ns != line.length_ns;
+        self.verdict.add(runner, report.load_generator_status());
+        self.ended.add(runner, report.end_state());
         self.metrics.add(runner, report.metrics);
-        self.verdict.add_word(VERDICTS, runner, &report.verdict);
-        self.ended.add_word(ENDS, runner, &report.ended);
         self.intervals
             .add(&report.intervals, self.runners.is_empty());
         self.runners.push(line);
@@ -118,9 +117,9 @@ impl Sum {
 
     /// Builds the merged report. `absent` are findings about missing reports.
     pub(super) fn finish(self, run_id: Option<String>, absent: Vec<Finding>) -> Merged {
-        let verdict = match self.verdict.worst(VERDICTS) {
-            ("certified", _) if !absent.is_empty() => "suspect",
-            (word, _) => word,
+        let verdict = match self.verdict.status {
+            LoadGeneratorStatus::Ok if !absent.is_empty() => LoadGeneratorStatus::Degraded,
+            status => status,
         };
         let mut findings = absent;
         findings.extend(self.notes());
@@ -168,8 +167,8 @@ impl Sum {
             } else {
                 of_phases
             },
-            ended: self.ended.worst(ENDS).0.to_owned(),
-            verdict: verdict.to_owned(),
+            ended: self.ended.status.to_string(),
+            verdict: verdict.to_string(),
             findings,
             server: self.servers.only().unwrap_or_default().to_owned(),
             environment: self.environment.finish(),
@@ -200,30 +199,28 @@ impl Sum {
     /// Findings about the merge itself.
     fn notes(&self) -> Vec<Finding> {
         let mut notes = Vec::new();
-        let mut note = |severity: &str, code: &str, message: String| {
-            notes.push(Finding::new(severity, code, message));
-        };
         if self.runners.len() > 1 {
-            if let (verdict @ ("suspect" | "invalid"), Some(runners)) = self.verdict.worst(VERDICTS)
-            {
+            let (verdict, runners) = (self.verdict.status, &self.verdict.runners);
+            if verdict != LoadGeneratorStatus::Ok {
                 let message = format!("the verdict `{verdict}` is that of {runners}");
-                note("info", "merge/verdict", message);
+                notes.push(Finding::info("merge/verdict", message));
             }
-            if let (ended @ ("interrupted" | "failed"), Some(runners)) = self.ended.worst(ENDS) {
+            let (ended, runners) = (self.ended.status, &self.ended.runners);
+            if ended != EndState::Completed {
                 let message =
                     format!("{ended}: {runners}; what was measured until then is counted");
-                note("warning", "merge/ended", message);
+                notes.push(Finding::warning("merge/ended", message));
             }
             if self.servers.only().is_none() {
                 let message = format!("the reports are of several servers: {}", self.servers.all());
-                note("info", "merge/servers", message);
+                notes.push(Finding::info("merge/servers", message));
             }
             if self.versions.only().is_none() {
                 let message = format!(
                     "the reports were measured by several versions of kperf-host: {}",
                     self.versions.all()
                 );
-                note("info", "merge/host-versions", message);
+                notes.push(Finding::info("merge/host-versions", message));
             }
         }
         let phases = || self.phases.entries.iter().map(|(_, phase)| phase);
@@ -233,40 +230,40 @@ impl Sum {
         {
             let message = "the runs did not all overlap; lengths and rates leave out the time in which none was at work, and \
                            the rate asked for is the sum of what each was asked for";
-            note("info", "merge/apart", message.to_owned());
+            notes.push(Finding::info("merge/apart", message));
         }
         if self.objects > 0 {
             let message = format!(
                 "{} followed objects stand in the single reports only; their times are merged",
                 self.objects
             );
-            note("info", "merge/objects", message);
+            notes.push(Finding::info("merge/objects", message));
         }
         if self.has_unwanted_raw {
             let message = "raw data of the reports is left out; it is merged with --raw-data";
-            note("info", "merge/raw-data", message.to_owned());
+            notes.push(Finding::info("merge/raw-data", message));
         }
         if phases().any(|phase| phase.is_raw_partial) {
             let message = "raw data is left out: some reports have none, and a part of it would look like all of it";
-            note("warning", "merge/raw-data", message.to_owned());
+            notes.push(Finding::warning("merge/raw-data", message));
         }
         if let Some(misfit) = self.intervals.misfit {
             let message = format!("intervals are left out: {misfit}");
-            note("info", "merge/intervals", message);
+            notes.push(Finding::info("merge/intervals", message));
         }
         if self.intervals.left_out > 0 {
             let message = format!(
                 "{} intervals of single reports are not in the merged ones",
                 self.intervals.left_out
             );
-            note("info", "merge/intervals", message);
+            notes.push(Finding::info("merge/intervals", message));
         }
         let of_phases = phases().map(|phase| phase.metrics.left_out);
         let left_out = self.metrics.left_out + of_phases.sum::<u64>();
         if left_out > 0 {
             let message =
                 format!("{left_out} values of metrics are left out: too many different ones");
-            note("info", "merge/metrics", message);
+            notes.push(Finding::info("merge/metrics", message));
         }
         notes
     }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use kperf_report::{Finding, Labels};
+use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
 
 use crate::in_order::InOrder;
 
@@ -37,6 +37,58 @@ impl fmt::Display for Names {
     }
 }
 
+/// The worst status that any runner reported, with the runners that reported it.
+#[derive(Debug)]
+pub(super) struct Worst<T> {
+    pub(super) status: T,
+    pub(super) runners: Names,
+}
+
+impl<T: Ord> Worst<T> {
+    fn new(status: T) -> Self {
+        Self {
+            status,
+            runners: Names::default(),
+        }
+    }
+
+    fn record(&mut self, runner: &str, status: T) {
+        if status < self.status {
+            return;
+        }
+        if status > self.status {
+            *self = Self::new(status);
+        }
+        self.runners.add(runner);
+    }
+}
+
+impl Default for Worst<EndState> {
+    fn default() -> Self {
+        Self::new(EndState::Completed)
+    }
+}
+
+impl Worst<EndState> {
+    /// An unknown state counts as interrupted.
+    pub(super) fn add(&mut self, runner: &str, state: Option<EndState>) {
+        self.record(runner, state.unwrap_or(EndState::Interrupted));
+    }
+}
+
+impl Default for Worst<LoadGeneratorStatus> {
+    fn default() -> Self {
+        Self::new(LoadGeneratorStatus::Ok)
+    }
+}
+
+impl Worst<LoadGeneratorStatus> {
+    /// An unknown status counts as degraded.
+    pub(super) fn add(&mut self, runner: &str, status: Option<LoadGeneratorStatus>) {
+        self.record(runner, status.unwrap_or(LoadGeneratorStatus::Degraded));
+    }
+}
+
 /// Up to `KEPT` different texts about one topic, with their runners.
 #[derive(Debug, Default)]
 pub(super) struct Texts<const KEPT: usize> {
@@ -49,19 +101,6 @@ impl<const KEPT: usize> Texts<KEPT> {
     pub(super) fn add(&mut self, runner: &str, text: &str) {
         let names = self.kept.entry(text.to_owned(), KEPT);
         names.unwrap_or(&mut self.others).add(runner);
-    }
-
-    /// Adds a word from a scale that goes from good to bad. An unknown word counts as the middle one.
-    pub(super) fn add_word(&mut self, scale: [&str; 3], runner: &str, word: &str) {
-        let is_known = scale.contains(&word);
-        self.add(runner, if is_known { word } else { scale[1] });
-    }
-
-    /// The worst word on the scale, with its runners.
-    pub(super) fn worst(&self, scale: [&'static str; 3]) -> (&'static str, Option<&Names>) {
-        let mut words = scale.into_iter().rev();
-        let worst = words.find_map(|word| Some((word, Some(self.kept.get(word)?))));
-        worst.unwrap_or_default()
     }
 
     /// The text, if all runners reported the same.

@@ -1,6 +1,6 @@
 //! The first block of the summary: how the run ended, its limits, how far its numbers can be trusted, and findings.
 
-use kperf_report as report;
+use kperf_report::{self as report, LoadGeneratorStatus, Outcome, Severity};
 use kperf_text::{Amount, Page};
 
 use super::{in_unit, with_prefix};
@@ -15,7 +15,7 @@ const MAX_NOTES: usize = 5;
 
 pub(super) fn write(report: &report::Report, out: &mut Page) {
     write_answer(&report.answer, out);
-    if report.ended != "completed" {
+    if !report.is_completed() {
         writeln!(out, "ended          {}{}", report.ended, measured(report));
     }
     write_thresholds(report, out);
@@ -24,13 +24,14 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     }
     let others = report.findings.iter();
     let others = others.filter(|one| one.message != report.answer.message);
-    let (notes, problems): (Vec<_>, Vec<_>) = others.partition(|one| one.severity == "info");
+    let (notes, problems): (Vec<_>, Vec<_>) =
+        others.partition(|one| one.severity() == Some(Severity::Info));
     for (all, most, what) in [
         (problems, MAX_PROBLEMS, "problems"),
         (notes, MAX_NOTES, "notes"),
     ] {
         for finding in all.iter().take(most) {
-            writeln!(out, "  {:<8} {}", finding.severity, finding.message);
+            writeln!(out, "  {}: {}", finding.severity, finding.message);
         }
         super::write_more(all.len(), most, what, out);
     }
@@ -38,13 +39,13 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
 }
 
 fn write_answer(answer: &report::Answer, out: &mut Page) {
-    let word = match &*answer.outcome {
-        "" => return,
-        "measured" if answer.message.is_empty() => return,
-        "measured" => "note",
-        "interrupted" => "stopped",
-        "passed" => "passed",
-        "no-answer" => "NO ANSWER",
+    let word = match answer.outcome() {
+        None if answer.is_empty() => return,
+        Some(Outcome::Completed) if answer.message.is_empty() => return,
+        Some(Outcome::Completed) => "note",
+        Some(Outcome::Interrupted) => "stopped",
+        Some(Outcome::Passed) => "passed",
+        Some(Outcome::Inconclusive) => "NO ANSWER",
         _ => "FAILED",
     };
     writeln!(out, "{word:<14} {}", answer.message);
@@ -89,9 +90,9 @@ fn write_thresholds(report: &report::Report, out: &mut Page) {
 }
 
 fn write_verdict(report: &report::Report, out: &mut Page) {
-    let sign = match report.verdict.as_str() {
-        "certified" => "the load generator was not the limit",
-        "suspect" => "the findings say what the numbers may suffer from",
+    let sign = match report.load_generator_status() {
+        Some(LoadGeneratorStatus::Ok) => "the load generator was not the limit",
+        Some(LoadGeneratorStatus::Degraded) => "the findings say what the numbers may suffer from",
         _ => "do not use these numbers; the findings say why",
     };
     writeln!(out, "verdict        {}: {sign}", report.verdict);

@@ -105,6 +105,9 @@ fn no_text_from_outside_passes_for_a_line_of_ours() {
 fn a_simulator_is_no_server() {
     let mut whole = report();
     assert!(!render(&whole).contains("simulator"));
+    whole.environment = report::labels([(report::SIMULATOR_KEY, "true")]);
+    assert!(render(&whole).starts_with(SIMULATED));
+    // Older reports have only the description of the target.
     for target in [
         "the simulator in this process",
         "context \"kperf-sim\" of /tmp/kubeconfig",

@@ -9,9 +9,9 @@
 use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::{OUTER_RUN_LABEL, RunId, Session, session::cleanup::CleanReport};
-use kperf_load::{Stop, histogram::TimeHistogram, measure::Level};
+use kperf_load::{Stop, histogram::TimeHistogram};
 use kperf_pods::group::delete_namespace;
-use kperf_report as report;
+use kperf_report::{self as report, EndState, LoadGeneratorStatus, Severity};
 use kperf_results::measured::{FAILED, MeasuredPhase};
 use kperf_runtime::{
     Failure,
@@ -133,7 +133,8 @@ impl Host {
         };
         for warning in &group.warnings {
             let message = format!("{name}: {warning}");
-            self.reported.finding("warning", "load/profile", message);
+            self.reported
+                .finding(Severity::Warning, "load/profile", message);
         }
         Ok(group)
     }
@@ -163,7 +164,8 @@ impl Host {
                     "runner group {group} was kept; `kperf-host rg delete {}` deletes it",
                     kperf_text::word(&group)
                 );
-                self.reported.conclusion("info", "cleanup/kept", message);
+                self.reported
+                    .conclusion(Severity::Info, "cleanup/kept", message);
             }
         }
         if let Placement::Cluster { namespace, .. } = placement
@@ -183,7 +185,7 @@ impl Host {
         if left {
             let message = "something of a runner group is left; `kperf-host rg delete` tries again";
             let reported = &self.reported;
-            reported.conclusion("error", "cleanup/left", message.to_owned());
+            reported.conclusion(Severity::Error, "cleanup/left", message.to_owned());
         }
         left
     }
@@ -271,7 +273,8 @@ impl GroupLoad {
         let result = ended.and_then(|outcome| self.take(outcome));
         if let Err(failed) = &result {
             let message = format!("{}: {failed}", self.name);
-            self.reported.finding("error", "load/runners", message);
+            self.reported
+                .finding(Severity::Error, "load/runners", message);
         }
         if result.is_ok() {
             // All runners have ended, so the plugin may start as many as soon as it has the outcome. After a failure some
@@ -301,8 +304,8 @@ impl GroupLoad {
         let merged = report.report;
         let phases = phases(&self.name, &merged);
         let mut outcome = outcome(&phases);
-        if !missing.is_empty() && outcome.ended == "completed" {
-            "failed".clone_into(&mut outcome.ended);
+        if !missing.is_empty() && EndState::parse(&outcome.ended) == Some(EndState::Completed) {
+            outcome.ended = EndState::Failed.to_string();
             outcome.reason = format!(
                 "{} of {count} runners are missing: {}",
                 missing.len(),
@@ -323,8 +326,8 @@ impl GroupLoad {
         for finding in merged.findings {
             if several && !finding.code.starts_with(FAILED) {
                 let message = format!("{}: {}", self.name, finding.message);
-                self.reported
-                    .finding(&finding.severity, &finding.code, message);
+                let severity = finding.severity().unwrap_or(Severity::Info);
+                self.reported.finding(severity, &finding.code, message);
             }
         }
         for metric in merged.metrics {
@@ -357,16 +360,14 @@ fn phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 name: phase_name(load, written(phase, number), number, several),
                 ..phase.clone()
             },
-            level: match merged.verdict.as_str() {
-                "certified" => Level::Certified,
-                "invalid" => Level::Invalid,
-                _ => Level::Suspect,
-            },
+            level: merged
+                .load_generator_status()
+                .unwrap_or(LoadGeneratorStatus::Degraded),
             findings: {
                 // Findings of a load with several phases do not say which phase they are about, but for failures.
                 let findings = merged.findings.iter();
                 let own = findings.filter(|one| match one.code.starts_with(FAILED) {
-                    true => phase.ended == "failed",
+                    true => phase.end_state() == Some(EndState::Failed),
                     false => !several,
                 });
                 own.cloned().collect()

@@ -4,6 +4,7 @@ use std::{sync::Arc, time::Duration};
 
 use kperf_cluster::Session;
 use kperf_load::Stop;
+use kperf_report::EndState;
 use kperf_results::{measured::MeasuredPhase, sum::SeriesSum};
 use kperf_runtime::{
     Failure, async_trait,
@@ -36,7 +37,7 @@ pub(super) fn outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
             .unwrap_or_default()
             .to_owned(),
         ended: last
-            .map_or("completed", |phase| &phase.report.ended)
+            .map_or(EndState::Completed.as_str(), |phase| &phase.report.ended)
             .to_owned(),
     }
 }

@@ -31,9 +31,9 @@ fn a_metric_says_how_many_have_no_time() {
 fn what_is_too_much_is_counted() {
     let reported = Reported::default();
     for _ in 0..=MOST {
-        reported.finding("odd", "c", "m".to_owned());
+        reported.finding(Severity::Info, "c", "m".to_owned());
     }
-    reported.conclusion("error", "benchmark/failed", "m".to_owned());
+    reported.conclusion(Severity::Error, "benchmark/failed", "m".to_owned());
     let (_, results, _) = reported.take(Duration::ZERO, Ended::Completed);
     assert_eq!(results.findings.len(), MOST + 2);
     assert_eq!(results.findings[0].severity, "info");

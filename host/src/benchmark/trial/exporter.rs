@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicUsize, Ordering},
 };
 
-use kperf_report::{Interval, Phase, Report, Series};
+use kperf_report::{EndState, Interval, LoadGeneratorStatus, Phase, Report, Series};
 use kperf_results::histogram::histogram;
 use kperf_runtime::{
     BeginContext, BoxFuture, Delivery, Failure, OpenFile, Plugin, PluginError, Receipt, Reports,
@@ -132,8 +132,8 @@ fn sample() -> Report {
         start: "2026-01-01T00:00:00Z".to_owned(),
         start_unix_us: BEGIN_UNIX_US,
         length_ns: SECOND_NS,
-        ended: "completed".to_owned(),
-        verdict: "certified".to_owned(),
+        ended: EndState::Completed.to_string(),
+        verdict: LoadGeneratorStatus::Ok.to_string(),
         server: "https://127.0.0.1:6443".to_owned(),
         overall: series.clone(),
         series: vec![series.clone()],
@@ -141,7 +141,7 @@ fn sample() -> Report {
             name: "load".to_owned(),
             start_unix_us: BEGIN_UNIX_US,
             length_ns: SECOND_NS,
-            ended: "completed".to_owned(),
+            ended: EndState::Completed.to_string(),
             overall: series.clone(),
             series: vec![series],
             ..Phase::default()

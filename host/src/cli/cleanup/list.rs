@@ -108,14 +108,14 @@ fn warn_about_failures(failures: &BTreeMap<String, ApiFailure>, live: &Live) {
         if failure.code == Code::Forbidden {
             forbidden.push(resource.as_str());
         } else {
-            live.say(&format!(
-                "warning: the list may be incomplete: cannot list {resource}: {failure}"
+            live.warn(format_args!(
+                "the list may be incomplete: cannot list {resource}: {failure}"
             ));
         }
     }
     if !forbidden.is_empty() {
-        live.say(&format!(
-            "warning: the list may be incomplete: not permitted (403 Forbidden) to list {}; use credentials with the `list` \
+        live.warn(format_args!(
+            "the list may be incomplete: not permitted (403 Forbidden) to list {}; use credentials with the `list` \
              permission in all namespaces",
             forbidden.join(", ")
         ));

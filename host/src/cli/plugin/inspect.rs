@@ -46,7 +46,7 @@ fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
     if !found.bundled
         && let Err(error) = lock::check_argument(name, &sha256(&found.bytes))
     {
-        terminal::say(format_args!("warning: {error:#}"));
+        terminal::warn(format_args!("{error:#}"));
     }
     // By digest, as a tag may move between two requests.
     let name = found.reference.as_deref().unwrap_or(name);

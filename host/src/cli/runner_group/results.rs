@@ -202,8 +202,7 @@ fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerRe
     reports.for_each(|report| sent.add_report(&report.report));
     let mut server = servers::results(observed, &sent);
     if outcomes.len() > 1 && !server.metrics.is_empty() {
-        server.findings.push(report::Finding::new(
-            "info",
+        server.findings.push(report::Finding::info(
             "server/of-all-groups",
             "the server's numbers are of all runner groups together".to_owned(),
         ));

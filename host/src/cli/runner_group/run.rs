@@ -111,7 +111,7 @@ fn prepared(
             is_simulator: args.place.target.sim.is_some(),
         };
         let group = prepare(file, &uri.default_name(), options, plugins)?;
-        live.warn(&group.warnings);
+        live.warn_all(&group.warnings);
         if groups.iter().any(|other| other.name == group.name) {
             bail_usage!(
                 "two runner groups are called {}; give one of them another `name` in its file",

@@ -30,7 +30,7 @@ pub(super) fn add(
     if !connected.resolved.in_process_server() {
         let nodes = specs.iter().map(|spec| u64::from(spec.nodes)).sum();
         let warning = nodepool::side_effects_warning(nodes);
-        live.say(&format!("warning: {warning}"));
+        live.warn(warning);
     }
     let options = PoolOptions {
         rate_per_sec: shape.qps,

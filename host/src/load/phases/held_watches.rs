@@ -36,7 +36,7 @@ pub(super) fn warning(spec: &PhaseSpec, conns: u32, max_streams: u32) -> Option<
     })?;
     (demand > streams).then(|| {
         format!(
-            "warning: {}: held watches will occupy all HTTP/2 streams (the server allows {max_streams} per connection, and \
+            "{}: held watches will occupy all HTTP/2 streams (the server allows {max_streams} per connection, and \
              --conns is {conns}), so other requests will wait for a stream; use --conns {} to give every client a stream",
             spec.plan.name,
             spec.plan.clients.div_ceil(max_streams),

@@ -16,7 +16,7 @@ use crate::{
         exit::{Exit, Failed, OrExit as _},
         waiter::Waiter,
     },
-    terminal::{self, say},
+    terminal::{self, say, warn},
 };
 
 const SECONDS: u32 = 5;
@@ -45,7 +45,7 @@ pub fn confirm(target: &RunTarget, intents: &Intents, stop: &Stop) -> Result<(),
     if !objects.is_empty() {
         print_objects(&objects);
     } else if intents.has_failed() {
-        say(UNKNOWN_OBJECTS);
+        warn(UNKNOWN_OBJECTS);
     }
     print_caveats(intents);
     if !objects.is_empty() || intents.has_failed() {

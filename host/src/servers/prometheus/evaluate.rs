@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use kperf_report as report;
+use kperf_report::{self as report, Severity};
 
 use super::{
     client::{Answer, Client, ClientError, Series},
@@ -71,12 +71,12 @@ impl Answers {
     }
 
     fn fail(&mut self, error: ClientError) {
-        self.add_finding("error", "failed", error.to_string());
+        self.add_finding(Severity::Error, "failed", error.to_string());
         self.failures.push(error);
     }
 
-    fn add_finding(&mut self, severity: &str, code: &str, message: String) {
-        self.findings.push(report::Finding::new(
+    fn add_finding(&mut self, severity: Severity, code: &str, message: String) {
+        self.findings.push(report::Finding::with_severity(
             severity,
             &format!("prometheus/{code}"),
             message,
@@ -88,7 +88,7 @@ impl Answers {
             Ok(answer) => {
                 for warning in answer.warnings {
                     let message = format!("query {}: {warning}", query.name);
-                    self.add_finding("warning", "warning", message);
+                    self.add_finding(Severity::Warning, "warning", message);
                 }
                 let aggregate = query.aggregate.unwrap_or(Aggregate::Last);
                 let series = answer
@@ -120,14 +120,14 @@ impl Answers {
             "queries skipped because {reason}: {}; `kperf-host audit` can send them later",
             names.join(", ")
         );
-        self.add_finding("error", "failed", message);
+        self.add_finding(Severity::Error, "failed", message);
         queries.iter().for_each(|query| self.add_limits(query));
     }
 
     fn add(&mut self, query: &Query, mut series: Vec<(Vec<(String, String)>, f64)>) {
         if series.len() > MAX_SERIES {
             self.add_finding(
-                "warning",
+                Severity::Warning,
                 "series-cut",
                 format!(
                     "query {}: has {} series; limits are judged on all of them, and {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
@@ -155,7 +155,7 @@ impl Answers {
                 Empty::Silent => return,
                 Empty::Pass => {
                     let message = format!("query {}: no values, which the file allows", query.name);
-                    self.add_finding("info", "empty", message);
+                    self.add_finding(Severity::Info, "empty", message);
                     return;
                 }
                 Empty::Fail => {
@@ -163,7 +163,7 @@ impl Answers {
                         "query {}: no values; is the metric scraped, and was the window long enough?",
                         query.name
                     );
-                    self.add_finding("warning", "empty", message);
+                    self.add_finding(Severity::Warning, "empty", message);
                 }
             }
         }
@@ -192,11 +192,11 @@ impl Answers {
 pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> Answers {
     let mut answers = Answers::default();
     for warning in &queries.warnings {
-        answers.add_finding("warning", "ignored-key", warning.clone());
+        answers.add_finding(Severity::Warning, "ignored-key", warning.clone());
     }
     if window.length() < queries.scrape_interval.saturating_mul(2) {
         answers.add_finding(
-            "warning",
+            Severity::Warning,
             "short-window",
             format!(
                 "Prometheus looks every {} s and the window is {:.1} s: rates over it may have no values",

@@ -2,15 +2,12 @@
 
 use std::time::SystemTime;
 
-use kperf_report::{Metric, Report, labels};
+use kperf_report::{Answer, Metric, Outcome, Report, labels};
 
 use super::{Course, FEWEST, History, NEWEST, Run};
-use crate::{
-    answer::Outcome,
-    compare::{
-        Measure, Row,
-        shown::{and_more, message, nothing_worse, report},
-    },
+use crate::compare::{
+    Measure, Row,
+    shown::{and_more, message, nothing_worse, report},
 };
 
 impl History {
@@ -19,9 +16,9 @@ impl History {
     pub fn outcome(&self) -> Outcome {
         let kept = self.runs.len();
         if !self.is_current || kept < 2 * FEWEST || 2 * kept < self.given {
-            Outcome::NoAnswer
+            Outcome::Inconclusive
         } else if self.courses.iter().any(Course::is_worse) {
-            Outcome::Missed
+            Outcome::Failed
         } else {
             Outcome::Passed
         }
@@ -36,14 +33,14 @@ impl History {
             format!("{kept} of {given} runs")
         };
         match self.outcome() {
-            Outcome::NoAnswer if kept < 2 * FEWEST => format!(
+            Outcome::Inconclusive if kept < 2 * FEWEST => format!(
                 "no answer: {runs} are of use, and a change shows in {} or more",
                 2 * FEWEST
             ),
-            Outcome::NoAnswer if !self.is_current => {
+            Outcome::Inconclusive if !self.is_current => {
                 format!("no answer: the newest runs are of no use, only {runs} are; mend why")
             }
-            Outcome::NoAnswer => {
+            Outcome::Inconclusive => {
                 format!("no answer: only {runs} are of use; mend why the others are left out")
             }
             _ => format!("{} ({runs})", self.changes()),
@@ -93,9 +90,7 @@ impl History {
             .metrics
             .extend(shown.flat_map(|one| self.course(one)));
         Report {
-            answer: self
-                .outcome()
-                .because(message(&self.summary(), &self.findings)),
+            answer: Answer::new(self.outcome(), message(&self.summary(), &self.findings)),
             description: self.summary(),
             ..report
         }

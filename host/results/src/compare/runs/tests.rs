@@ -1,10 +1,7 @@
-use kperf_report::{Histogram, Metric, Phase, Quantiles, Series, labels};
+use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series, labels};
 
 use super::*;
-use crate::{
-    answer::Outcome,
-    compare::{Comparison, compare},
-};
+use crate::compare::{Comparison, compare};
 
 /// A run of 200 requests that took 10 ms each, with these errors in its self-check.
 fn run(succeeded: u64, errors: &[&str]) -> Report {
@@ -53,10 +50,10 @@ fn runs_without_a_success_are_no_evidence() {
         let all = |one: &dyn Fn() -> Report| [(); 5].map(|()| one());
         let some = || [failed(), failed(), failed(), good(), good()];
         for (before, after, outcome) in [
-            (all(&failed), all(&failed), Outcome::NoAnswer),
-            (all(&failed), all(&good), Outcome::NoAnswer),
-            (all(&good), some(), Outcome::NoAnswer),
-            (all(&good), all(&failed), Outcome::Missed),
+            (all(&failed), all(&failed), Outcome::Inconclusive),
+            (all(&failed), all(&good), Outcome::Inconclusive),
+            (all(&good), some(), Outcome::Inconclusive),
+            (all(&good), all(&failed), Outcome::Failed),
             (all(&good), all(&good), Outcome::Passed),
         ] {
             let told = told(before, after);
@@ -121,7 +118,7 @@ fn what_only_some_runs_had_is_not_gone() {
     };
     let after = || [(); 5].map(|()| good());
     let mut before = [(); 5].map(|()| with("300/s"));
-    assert_eq!(told(before.clone(), after()).outcome(), Outcome::Missed);
+    assert_eq!(told(before.clone(), after()).outcome(), Outcome::Failed);
     before[0] = with("310/s");
     assert_eq!(told(before, after()).outcome(), Outcome::Passed);
 }

@@ -8,7 +8,7 @@ fn line(name: &str, failed: u64, p99_ns: Option<u64>, ended: &str) -> RunnerLine
         sent: 10,
         failed,
         p99_ns,
-        ended: ended.to_owned(),
+        ended: EndState::parse(ended),
         ..RunnerLine::default()
     }
 }
