@@ -12,10 +12,12 @@ mod finish;
 pub mod job;
 mod load;
 pub mod signals;
+mod thresholds;
 
 pub use self::{
     begin::{Run, environment, plugin_uses},
     dry_run::{preview_load, validate_load},
     finish::{Finished, deliver},
     load::{GroupMember, run_load, run_load_with},
+    thresholds::evaluate_thresholds,
 };

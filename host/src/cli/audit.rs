@@ -21,7 +21,7 @@ use crate::{
     plugins::Plugins,
     process::exit::{Exit, Failed, OrExit as _},
     run,
-    servers::prometheus::{self, Answers, ClientError, Window},
+    servers::prometheus::{Answers, ClientError, Window},
 };
 
 pub fn run(args: &AuditArgs) -> Result<Exit, Failed> {
@@ -57,7 +57,8 @@ fn judge(facts: &RunFacts, window: &Window, answers: Answers) -> (Report, Circum
         ..Results::default()
     };
     let mut report = measured::report(facts, &[], results);
-    prometheus::add_answers_and_judge(&mut report, &[], answers);
+    let query_thresholds = answers.add_to_report(&mut report);
+    run::evaluate_thresholds(&mut report, &[], query_thresholds);
     // The report takes limits on queries without an answer for missed. The exit code has to say why there was no answer.
     let circumstances = Circumstances {
         unreachable: is_away.then(|| "Prometheus could not be reached".to_owned()),

@@ -6,11 +6,11 @@ use kperf_load::Stop;
 use kperf_report::{Metric, Report};
 use kperf_results::answer::{self, Circumstances};
 
-use super::Run;
+use super::{Run, evaluate_thresholds};
 use crate::{
     output::{export::Exports, live::Live},
     process::exit::Exit,
-    servers::prometheus::{self, Answers},
+    servers::prometheus::QueryThresholds,
     terminal,
 };
 
@@ -28,10 +28,10 @@ impl Run {
     pub fn checkpoint(&self, report: &Report, pending: &str) {
         self.exports.checkpoint(|| {
             let mut report = report.clone();
-            prometheus::add_answers_and_judge(
+            evaluate_thresholds(
                 &mut report,
                 &self.job.thresholds,
-                Answers::default(),
+                QueryThresholds::default(),
             );
             let circumstances = Circumstances {
                 missing: Some(format!(
@@ -61,7 +61,8 @@ impl Run {
         let answers = self.job.prometheus.map_or_else(Default::default, |source| {
             source.about_run(begin, end, stop, |text| live.say(text))
         });
-        prometheus::add_answers_and_judge(&mut report, &self.job.thresholds, answers);
+        let query_thresholds = answers.add_to_report(&mut report);
+        evaluate_thresholds(&mut report, &self.job.thresholds, query_thresholds);
         let (requests, metrics) = (report.overall.sent, report.metrics.clone());
         let on_stderr = self.job.summary_on_stderr;
         Finished {

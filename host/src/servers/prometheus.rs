@@ -26,8 +26,8 @@ pub use evaluate::{Answers, Window};
 pub use queries::{Aggregate, Empty, Queries, QueriesError, Query};
 
 use kperf_load::Stop;
-use kperf_report::{Finding, Report};
-use kperf_results::threshold::{self, ThresholdSpec};
+use kperf_report::{EndState, Metric, Report};
+use kperf_results::threshold::ThresholdSpec;
 
 use crate::process::{
     exit::{Exit, Failed},
@@ -143,29 +143,31 @@ fn run<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, Clien
         .wait(work)
 }
 
-/// Judges by the user's limits and those of the queries.
-pub fn add_answers_and_judge(whole: &mut Report, limits: &[ThresholdSpec], answers: Answers) {
-    if answers.is_interrupted && whole.ended == "completed" {
-        "interrupted".clone_into(&mut whole.ended);
-    }
-    whole.metrics.extend(answers.metrics);
-    whole.findings.extend(answers.findings);
-    let reported = whole.metrics.len();
-    whole.metrics.extend(answers.judged_only);
-    whole.thresholds = threshold::evaluate(whole, &[limits, &answers.limits].concat());
-    let warned = threshold::evaluate(whole, &answers.warnings);
-    whole.metrics.truncate(reported);
-    for missed in warned.into_iter().filter(|threshold| !threshold.passed) {
-        whole.findings.push(Finding::new(
-            "warning",
-            "prometheus/limit",
-            format!(
-                "{}: {}",
-                missed.expression,
-                missed
-                    .measured
-                    .map_or_else(|| "no values".to_owned(), |value| format!("was {value}"))
-            ),
-        ));
+/// The thresholds that a queries file defines, with the metrics that only thresholds use.
+#[derive(Debug, Default)]
+pub struct QueryThresholds {
+    /// A failure of one of these thresholds fails the run.
+    pub required: Vec<ThresholdSpec>,
+    /// A failure of one of these thresholds only causes a warning.
+    pub warn_only: Vec<ThresholdSpec>,
+    /// Series beyond the report's limit per query. Thresholds apply to them too.
+    pub unreported_metrics: Vec<Metric>,
+}
+
+impl Answers {
+    /// Adds the metrics and findings to `report`, and marks it as interrupted if a signal cancelled queries. Returns the
+    /// thresholds that remain to be evaluated.
+    #[must_use]
+    pub fn add_to_report(self, report: &mut Report) -> QueryThresholds {
+        if self.is_interrupted && report.is_completed() {
+            report.ended = EndState::Interrupted.to_string();
+        }
+        report.metrics.extend(self.metrics);
+        report.findings.extend(self.findings);
+        QueryThresholds {
+            required: self.limits,
+            warn_only: self.warnings,
+            unreported_metrics: self.judged_only,
+        }
     }
 }
