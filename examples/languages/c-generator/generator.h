@@ -14,7 +14,7 @@ typedef struct generator_string_t {
   size_t len;
 } generator_string_t;
 
-// One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
+// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
 typedef struct kperf_core_vocabulary_label_t {
   // For example `phase`.
   generator_string_t   key;
@@ -27,19 +27,19 @@ typedef struct {
   size_t len;
 } kperf_core_vocabulary_list_label_t;
 
-// Why a call failed, in either direction.
+// An error returned by the host or by a plugin.
 typedef struct kperf_core_vocabulary_failure_t {
-  // A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
-  // treat the others as fatal.
+  // A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
+  // fatal.
   generator_string_t   code;
-  // One sentence for the user.
+  // A one-sentence message for the user.
   generator_string_t   message;
-  // What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
-  // `invalid-config` is about; the host adds where the user wrote it.
+  // Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
+  // an `invalid-config` failure. The host adds the key's source location.
   kperf_core_vocabulary_list_label_t   hints;
 } kperf_core_vocabulary_failure_t;
 
-// What a plugin says about itself.
+// Plugin metadata.
 typedef struct kperf_core_vocabulary_plugin_info_t {
   // Lower-case words joined by `-` or `_`, for example `quorum_list`.
   generator_string_t   name;
@@ -47,11 +47,11 @@ typedef struct kperf_core_vocabulary_plugin_info_t {
   generator_string_t   version;
   // One sentence, shown by `plugin list`.
   generator_string_t   summary;
-  // JSON Schema (2020-12) of the plugin's configuration object; empty when it takes none.
-  // The host validates the configuration against it before it calls anything else.
-  // Its patterns have no look-around and no back-references.
-  // A root keyword `default` holds the configuration used when the user gives none. Other root keywords that begin with
-  // `x-` are facts about the plugin; a host passes over those that it does not know.
+  // JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
+  // the configuration against the schema before any other call. Patterns must not use look-around or back-references.
+  // 
+  // The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
+  // carry plugin metadata; the host ignores unknown ones.
   generator_string_t   config_schema;
 } kperf_core_vocabulary_plugin_info_t;
 
@@ -72,7 +72,7 @@ typedef struct {
 
 typedef kperf_core_vocabulary_label_t kperf_core_logging_label_t;
 
-// How much a message matters, least first.
+// Log levels, in order of increasing severity.
 typedef uint8_t kperf_core_logging_level_t;
 
 #define KPERF_CORE_LOGGING_LEVEL_TRACE 0
@@ -98,35 +98,34 @@ typedef struct {
   size_t len;
 } generator_list_string_t;
 
-// A request shape, declared once at `open`. Its index in `opened.templates` is its id.
+// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
 typedef struct kperf_workload_requests_template_t {
-  // Name of the series this request is measured under, for example
-  // `LIST /api/v1/pods?limit=500&timeout=1m0s`: at most 1024 bytes. Each distinct name is a line of
-  // the result: mask what varies (`:name`). First-party names are `METHOD path`, to which kperf-compatible
-  // exporters add the server.
+  // Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
+  // 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
+  // plugins use `METHOD path`, to which kperf-compatible exporters add the server.
   generator_string_t   series;
   // HTTP method, upper case.
   generator_string_t   method;
-  // Path and query from the root of the API server, percent-encoded, beginning with `/`; used when a request brings no
-  // path. Empty if each request brings its own: one without is then a failure of the plugin.
+  // Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
+  // must have its own path; a request without one is a plugin error.
   generator_string_t   path;
-  // Headers of every request of this shape. The host adds `authorization` and, unless given here, `user-agent` and
-  // `accept` of the profile's content type. Connection-level headers are refused, and, unless the user
-  // granted `impersonate:users`, `impersonate-user` and `impersonate-group`; others that impersonate always are.
+  // Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
+  // `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
+  // `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
   kperf_workload_requests_list_label_t   headers;
-  // Used when a request brings no body.
+  // Default body, for requests without their own.
   generator_list_u8_t   body;
-  // How the exchange runs, from an open set:
-  // `request` (one answer, drained to its end);
-  // `watch-list` (a watch that ends, as a success, at the bookmark that closes the initial events);
-  // `watch` (a watch held for the hint `hold-ms`, then cancelled, a success).
-  // An empty string means `request`. A kind the host does not know is refused at `open`.
+  // How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
+  // 
+  // - `request`: a single response, read to the end.
+  // - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
+  // - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
   generator_string_t   kind;
-  // What the host reads of an answer, of a refusal too, for `feedback`: JSON pointers (RFC 6901) into its
-  // body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
-  // At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
+  // Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+  // such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
+  // is searched, and at most 64 KiB of values are captured per response.
   generator_list_string_t   capture;
-  // Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
+  // Additional settings. The host ignores unknown keys. Known key: `hold-ms`, required for templates of kind `watch`.
   kperf_workload_requests_list_label_t   hints;
 } kperf_workload_requests_template_t;
 
@@ -135,12 +134,12 @@ typedef struct {
   size_t len;
 } generator_list_u64_t;
 
-// A column with a name, for what few plugins need and for what later versions add.
+// A named column, for rarely used data and future extensions.
 typedef struct kperf_workload_requests_column_t {
   generator_string_t   name;
-  // A number for each request, 0 = none. Of a column of texts, how many bytes of `text` are this request's.
+  // One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
   generator_list_u64_t   numbers;
-  // Texts back to back, used up exactly; empty in a column of numbers.
+  // The concatenated texts, with no bytes left over; empty in a numeric column.
   generator_list_u8_t   text;
 } kperf_workload_requests_column_t;
 
@@ -154,65 +153,66 @@ typedef struct {
   size_t len;
 } kperf_workload_requests_list_column_t;
 
-// Requests as columns. A column is either empty, meaning zero for every request, or has
-// `count` elements. Anything else is a failure of the plugin.
+// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
+// length is a plugin error.
 typedef struct kperf_workload_requests_batch_t {
   uint32_t   count;
   // Index of the template.
   generator_list_u32_t   template_;
-  // Bytes of `arena` that are this request's path; 0 = the template's.
+  // Length of the request's path in `arena`; 0 = use the template's path.
   generator_list_u32_t   path_len;
-  // Bytes of `arena` that are this request's body; 0 = the template's.
+  // Length of the request's body in `arena`; 0 = use the template's body.
   generator_list_u32_t   body_len;
-  // Opaque to the host; comes back in `outcomes`. Stay below 2^53.
+  // Opaque to the host and returned in `outcomes`. Keep it below 2^53.
   generator_list_u64_t   tag;
-  // For each request in order: its path, then its body, back to back. Must be used up exactly. At most 16 MiB.
+  // The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
   generator_list_u8_t   arena;
-  // Columns that are seldom needed. Known:
-  // `hold-ms` (a number: how many milliseconds a request of the kind `watch` is held, instead of its template's hint);
-  // `deadline-ms` (a number: how many milliseconds an answer is waited for, if that is less than the profile's own
-  // deadline; a wait for a stream before it may take as long, and each further attempt);
-  // `header:NAME` (a text: the request's own value of a header that its template does not have, for example
-  // `header:if-match`; the template's alone are `accept`, `accept-encoding`, `content-type` and `user-agent`).
-  // A name that the host does not know is a failure of the plugin.
+  // Optional columns. An unknown name is a plugin error.
+  // 
+  // - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
+  // - `deadline-ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
+  //   the wait for a stream and to each attempt.
+  // - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
+  //   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
   kperf_workload_requests_list_column_t   extra;
-  // True when the generator has nothing more to give; `count` may still be above zero.
+  // True if the generator has no requests after this batch. `count` may still be above zero.
   bool   done;
 } kperf_workload_requests_batch_t;
 
-// What an instance of a generator works for.
+// Information about a generator instance, passed to `open`.
 typedef struct kperf_workload_requests_open_context_t {
-  // Seed of every random choice, below 2^53. Instances of one run differ by `shard` alone.
+  // Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
   uint64_t   seed;
-  // This instance's number, from 0.
+  // Zero-based index of this instance.
   uint32_t   shard;
-  // How many instances share the work.
+  // Number of instances that share the work.
   uint32_t   shards;
-  // How long the client waits for an answer, in milliseconds; 0 = unlimited.
-  // First-party generators send it as the query parameter `timeout`.
+  // The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
+  // `timeout`.
   uint64_t   deadline_ms;
-  // Facts by name; unknown ones are to be ignored. Known: `run-id`, `phase`, `entry`.
+  // Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase`, `entry`.
   kperf_workload_requests_list_label_t   labels;
 } kperf_workload_requests_open_context_t;
 
-// What became of earlier requests, as columns; the rule of `batch` holds.
+// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
 typedef struct kperf_workload_requests_outcomes_t {
   uint32_t   count;
   generator_list_u64_t   tag;
   generator_list_u32_t   template_;
-  // HTTP status; 0 = no answer was received. One that was cut off has its status, too: `failure` tells.
+  // HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
   generator_list_u32_t   status;
-  // From the actual send to the last byte, in nanoseconds; 0 = it was not sent.
+  // Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
   generator_list_u64_t   service_ns;
-  // Bytes of the answer's body as they came over the wire, compressed or not.
+  // Size of the response body on the wire, before any decompression, in bytes.
   generator_list_u64_t   size;
-  // Bytes of `arena` that hold this request's captured values: a JSON array with one element
-  // for each of `template.capture`, null where there was none or no room; 0 = no answer, or nothing to capture.
+  // Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
+  // with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
   generator_list_u32_t   capture_len;
   generator_list_u8_t   arena;
-  // Further columns; a missing one is zero for every request, unknown ones are to be ignored. Known:
-  // `failure` (a text, empty for a success: `http` is a status outside 2xx, `timeout` no answer before the
-  // deadline, so that nobody knows whether the server did it; `connection`, `http2-protocol`, `unknown`).
+  // Additional columns. A missing column means zero for every request. Ignore unknown columns.
+  // 
+  // - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+  //   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
   kperf_workload_requests_list_column_t   extra;
 } kperf_workload_requests_outcomes_t;
 
@@ -238,7 +238,7 @@ typedef struct {
 } exports_kperf_workload_generator_list_template_t;
 
 typedef struct exports_kperf_workload_generator_opened_t {
-  // 1 to 10 000 shapes.
+  // 1 to 10,000 templates.
   exports_kperf_workload_generator_list_template_t   templates;
   exports_kperf_workload_generator_own_source_t   requests;
 } exports_kperf_workload_generator_opened_t;
@@ -287,19 +287,18 @@ typedef struct {
 typedef kperf_core_vocabulary_plugin_info_t exports_kperf_core_identity_plugin_info_t;
 
 // Imported Functions from `kperf:workload/data@0.1.0`
-// The bytes of a file from `offset` on, as many as the host has ready: 1 to 1 MiB, none at the end of the file. One
-// that is compressed by gzip is read as what it holds. Ask for what follows the last page: any other offset is reached by
-// reading the file from its beginning.
+// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
+// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
 // 
-// `file` is a path relative to the folder that the user gave with `--files`; for a plugin that comes with the host also to
-// that of its profile or configuration. Failure codes: `denied` (no such folder, a path that leads out of it,
-// credentials), `not-found`, `invalid` (it is no file, or damaged).
+// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
+// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
+// (not a file, or corrupt).
 extern bool kperf_workload_data_read(generator_string_t *file, uint64_t offset, generator_list_u8_t *ret, kperf_workload_data_failure_t *err);
 
 // Imported Functions from `kperf:core/logging@0.1.0`
-// True if a message of this level would be kept. Ask before building an expensive one.
+// Returns true if messages at this level are logged. Check it before building an expensive message.
 extern bool kperf_core_logging_enabled(kperf_core_logging_level_t level);
-// Logs one message. Dropped silently once the plugin's log budget is spent.
+// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
 extern void kperf_core_logging_emit(kperf_core_logging_level_t level, generator_string_t *message, kperf_core_logging_list_label_t *fields);
 
 // Exported Functions from `kperf:workload/generator@0.1.0`

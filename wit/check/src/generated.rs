@@ -1,6 +1,6 @@
-//! Files that are made from an interface and kept in the repository, so that neither a build nor an author of plugins
-//! needs a generator: what the SDK is compiled with (Rust made from the WIT, and the type of each world), what plugins in Go and
-//! C are compiled with, the schema of the report, and the messages between the machines of network benchmarks.
+//! Generates the checked-in files that derive from an interface, so that neither builds nor plugin authors need a code generator:
+//! the SDK's Rust bindings and world types, the Go and C bindings, the report schema, and the gRPC messages of network
+//! benchmarks.
 
 use std::path::Path;
 
@@ -11,8 +11,8 @@ use wit_parser::{PackageId, Resolve};
 
 use crate::{manual, optional};
 
-/// One set of types serves all worlds. A plugin becomes a component of one world through the export macro that it uses.
-const EVERYTHING: &str = "
+/// A world with every interface, so that all plugins share one set of types. The export macro selects a plugin's actual world.
+const COMBINED_WORLD: &str = "
     package kperf:sdk;
 
     world everything {
@@ -37,8 +37,8 @@ const EVERYTHING: &str = "
     }
 ";
 
-/// Begins the part of C's bindings that is about an object file.
-const LINKED: &str = "\n// Ensure that the *_component_type.o object is linked in";
+/// Marks the start of the C bindings' reference to the component type object file.
+const OBJECT_FILE_MARKER: &str = "\n// Ensure that the *_component_type.o object is linked in";
 
 /// Worlds of `kperf:plugin` that a plugin can be built for.
 const WORLDS: [&str; 7] = [
@@ -51,28 +51,31 @@ const WORLDS: [&str; 7] = [
     "tool",
 ];
 
-/// Examples that `plugin new` copies with all that they are compiled with. Each folder is named by language and world.
+/// Examples that `plugin new` copies together with their bindings. Each directory is named `<language>-<world>`.
 const EXAMPLES: [&str; 3] = ["c-generator", "go-benchmark", "go-generator"];
 
-/// All of them: the path from `root`, the folder of the repository, and what the file should hold.
+/// Returns the path, relative to the repository `root`, and the expected contents of every generated file.
 ///
 /// # Errors
-/// An interface cannot be read, or lacks something that is made from it.
+/// Fails if an interface cannot be read or lacks a required item.
 pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let mut resolve = Resolve::default();
     let (package, _) = resolve.push_dir(root.join("wit"))?;
     let mut files = Vec::new();
     for name in WORLDS {
         let path = format!("sdk/src/bindings/{name}.world");
-        files.push((path, world(&resolve, package, name)?));
+        files.push((path, encode_world(&resolve, package, name)?));
     }
     for example in EXAMPLES {
-        let folder = format!("examples/languages/{example}");
+        let directory = format!("examples/languages/{example}");
         for (name, contents) in bindings(resolve.clone(), package, example)? {
-            files.push((format!("{folder}/{name}"), contents.into_bytes()));
+            files.push((format!("{directory}/{name}"), contents.into_bytes()));
         }
     }
-    files.push(("sdk/src/bindings/generated.rs".to_owned(), rust(resolve)?));
+    files.push((
+        "sdk/src/bindings/generated.rs".to_owned(),
+        rust_bindings(resolve)?,
+    ));
     files.push((
         "sdk/report/report-v1.schema.json".to_owned(),
         report_schema()?,
@@ -80,33 +83,33 @@ pub fn files(root: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let network = "host/network/src/proto/kperf.network.v1.rs";
     files.push((
         network.to_owned(),
-        messages(&root.join("host/network/proto"))?,
+        grpc_bindings(&root.join("host/network/proto"))?,
     ));
     Ok(files)
 }
 
-/// The type of a world, as the custom section that makes a linked module a component of it.
-fn world(resolve: &Resolve, package: PackageId, name: &str) -> anyhow::Result<Vec<u8>> {
+/// Encodes a world's type as the custom section that turns a linked module into a component.
+fn encode_world(resolve: &Resolve, package: PackageId, name: &str) -> anyhow::Result<Vec<u8>> {
     let world = resolve.select_world(&[package], Some(name))?;
     wit_component::metadata::encode(resolve, world, StringEncoding::UTF8, None)
 }
 
-/// What plugins of a language and a world are compiled with, by path.
+/// Generates an example's bindings as paths and contents.
 fn bindings(
     mut resolve: Resolve,
     package: PackageId,
     example: &str,
 ) -> anyhow::Result<Vec<(String, String)>> {
-    let (language, name) = example
-        .split_once('-')
-        .ok_or_else(|| anyhow::anyhow!("{example} names no world"))?;
-    let has_options = name == "generator";
-    let largest = if has_options {
+    let (language, name) = example.split_once('-').ok_or_else(|| {
+        anyhow::anyhow!("invalid example name {example}: expected LANGUAGE-WORLD")
+    })?;
+    let has_optional_exports = name == "generator";
+    let full_world = if has_optional_exports {
         "reactive-replay-generator"
     } else {
         name
     };
-    let world = resolve.select_world(&[package], Some(largest))?;
+    let world = resolve.select_world(&[package], Some(full_world))?;
     let mut generator: Box<dyn WorldGenerator> = if language == "go" {
         let options = wit_bindgen_go::Opts {
             // The example's name, which `plugin new` replaces.
@@ -123,17 +126,19 @@ fn bindings(
         };
         options.build()
     };
-    let mut written = Files::default();
-    generator.generate(&mut resolve, world, &mut written)?;
+    let mut output = Files::default();
+    generator.generate(&mut resolve, world, &mut output)?;
     let mut files = Vec::new();
-    for (name, text) in written.iter() {
+    for (name, text) in output.iter() {
         let text = str::from_utf8(text)?;
-        // C names an object with the world, which `plugin component` makes unnecessary.
-        let text = text.split_once(LINKED).map_or(text, |(before, _)| before);
+        // Drop the reference to the object file: `plugin component` adds the world instead.
+        let text = text
+            .split_once(OBJECT_FILE_MARKER)
+            .map_or(text, |(before, _)| before);
         match name {
-            "generator.c" => files.push((name.to_owned(), optional::in_c(text))),
-            "wit_exports/wit_exports.go" if has_options => {
-                let split = optional::in_go(text);
+            "generator.c" => files.push((name.to_owned(), optional::guard_c_exports(text))),
+            "wit_exports/wit_exports.go" if has_optional_exports => {
+                let split = optional::split_go_exports(text);
                 files.extend(split.ok_or_else(|| anyhow::anyhow!("{name} has no imports"))?);
             }
             _ => files.push((name.to_owned(), text.to_owned())),
@@ -142,9 +147,9 @@ fn bindings(
     Ok(files)
 }
 
-fn rust(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
+fn rust_bindings(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
     manual::add_examples(&mut resolve)?;
-    let package = resolve.push_str("everything.wit", EVERYTHING)?;
+    let package = resolve.push_str("everything.wit", COMBINED_WORLD)?;
     let world = resolve.select_world(&[package], Some("everything"))?;
     let options = Opts {
         generate_all: true,
@@ -153,18 +158,16 @@ fn rust(mut resolve: Resolve) -> anyhow::Result<Vec<u8>> {
         additional_derive_ignore: vec!["opened".to_owned()],
         ..Opts::default()
     };
-    let mut written = Files::default();
-    options
-        .build()
-        .generate(&mut resolve, world, &mut written)?;
-    let (_, source) = written
+    let mut output = Files::default();
+    options.build().generate(&mut resolve, world, &mut output)?;
+    let (_, source) = output
         .iter()
         .next()
-        .ok_or_else(|| anyhow::anyhow!("the generator wrote nothing"))?;
-    Ok(manual::for_readers(&resolve, str::from_utf8(source)?).into_bytes())
+        .ok_or_else(|| anyhow::anyhow!("wit-bindgen produced no output"))?;
+    Ok(manual::adapt_for_rustdoc(&resolve, str::from_utf8(source)?).into_bytes())
 }
 
-/// The JSON Schema of the report, as its types say it.
+/// Derives the report's JSON Schema from its Rust types.
 fn report_schema() -> anyhow::Result<Vec<u8>> {
     let mut schema = schemars::generate::SchemaSettings::draft2020_12()
         .for_serialize()
@@ -177,13 +180,13 @@ fn report_schema() -> anyhow::Result<Vec<u8>> {
     Ok(text)
 }
 
-/// Messages and services of gRPC, from the `.proto` file in a folder. protox is protoc in Rust.
-fn messages(folder: &Path) -> anyhow::Result<Vec<u8>> {
-    let descriptors = protox::compile(["kperf.network.v1.proto"], [folder])?;
-    let written = tempfile::tempdir()?;
+/// Generates the gRPC messages and services from the `.proto` file in a directory. protox is a Rust implementation of protoc.
+fn grpc_bindings(directory: &Path) -> anyhow::Result<Vec<u8>> {
+    let descriptors = protox::compile(["kperf.network.v1.proto"], [directory])?;
+    let output = tempfile::tempdir()?;
     tonic_prost_build::configure()
         .build_transport(false)
-        .out_dir(written.path())
+        .out_dir(output.path())
         .compile_fds(descriptors)?;
-    Ok(std::fs::read(written.path().join("kperf.network.v1.rs"))?)
+    Ok(std::fs::read(output.path().join("kperf.network.v1.rs"))?)
 }

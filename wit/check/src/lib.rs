@@ -1,11 +1,8 @@
-//! Two checks: [`check`], which is below, and [`generated`].
+//! Checks WIT compatibility ([`check`]) and builds the generated files ([`generated`]).
 //!
-//! Compares the WIT of a release with the present one, package by package, by the rules of
-//! `wit/VERSIONING.md`: what breaks a compiled plugin needs a step of the minor version (the major
-//! one from 1.0), what only adds needs at least a step of the patch version.
-//!
-//! Two directories enter; a list of [`Finding`]s leaves, empty when all is well. Names of parameters,
-//! documentation and order of items do not matter; order of fields and cases does.
+//! [`check`] compares a release's WIT with the current WIT, package by package, under the rules in `wit/VERSIONING.md`. A
+//! breaking change needs a minor version bump (major from 1.0), and an addition needs at least a patch bump. Parameter names,
+//! documentation and item order are ignored; the order of fields and cases matters.
 
 pub mod generated;
 mod manual;
@@ -27,7 +24,7 @@ pub struct Finding {
     pub package: String,
     /// Item within it, for example `logging/emit`; empty for the package itself.
     pub item: String,
-    /// What happened to it and what to do.
+    /// The change and how to fix it.
     pub message: String,
 }
 
@@ -45,40 +42,40 @@ impl fmt::Display for Finding {
 /// Reads both directories and compares them.
 ///
 /// # Errors
-/// When one of them is not a WIT package with its dependencies under `deps/`.
-pub fn check(released: &Path, present: &Path) -> Result<Vec<Finding>, ReadError> {
-    Ok(compare(&read(released)?, &read(present)?))
+/// Fails if either directory is not a WIT package with its dependencies under `deps/`.
+pub fn check(released: &Path, current: &Path) -> Result<Vec<Finding>, ReadError> {
+    Ok(compare(&read(released)?, &read(current)?))
 }
 
-/// All findings, by package and item.
+/// Returns all findings, ordered by package and item.
 #[must_use]
-pub fn compare(released: &Tree, present: &Tree) -> Vec<Finding> {
+pub fn compare(released: &Tree, current: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
     for (name, old) in &released.packages {
-        match present.packages.get(name) {
-            Some(new) => compare_package(name, old, new, present, &mut findings),
+        match current.packages.get(name) {
+            Some(new) => compare_package(name, old, new, current, &mut findings),
             None => findings.push(Finding {
                 package: name.clone(),
                 item: String::new(),
-                message: format!("was released as {} and is gone", old.version),
+                message: format!("was released as {} and has been removed", old.version),
             }),
         }
     }
     findings
 }
 
-/// What happened between two versions of a package.
+/// The version bump between two versions of a package.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Step {
-    Back,
+enum Bump {
+    Downgrade,
     None,
     /// Additions are allowed.
     Patch,
-    /// Everything is.
+    /// All changes are allowed.
     Breaking,
 }
 
-fn step(old: &Version, new: &Version) -> Step {
+fn version_bump(old: &Version, new: &Version) -> Bump {
     let track = |v: &Version| {
         if v.major == 0 {
             (0, v.minor)
@@ -87,13 +84,13 @@ fn step(old: &Version, new: &Version) -> Step {
         }
     };
     if (new.major, new.minor, new.patch) < (old.major, old.minor, old.patch) {
-        Step::Back
+        Bump::Downgrade
     } else if track(old) != track(new) {
-        Step::Breaking
+        Bump::Breaking
     } else if old == new {
-        Step::None
+        Bump::None
     } else {
-        Step::Patch
+        Bump::Patch
     }
 }
 
@@ -101,27 +98,27 @@ fn compare_package(
     name: &str,
     old: &Package,
     new: &Package,
-    present: &Tree,
+    current: &Tree,
     findings: &mut Vec<Finding>,
 ) {
-    let mut find = |item: &str, message: String| {
+    let mut report = |item: &str, message: String| {
         findings.push(Finding {
             package: name.to_owned(),
             item: item.to_owned(),
             message,
         });
     };
-    let step = step(&old.version, &new.version);
-    match step {
-        Step::Breaking => return,
-        Step::Back => {
-            find(
+    let bump = version_bump(&old.version, &new.version);
+    match bump {
+        Bump::Breaking => return,
+        Bump::Downgrade => {
+            report(
                 "",
-                format!("went back from {} to {}", old.version, new.version),
+                format!("was downgraded from {} to {}", old.version, new.version),
             );
             return;
         }
-        Step::None | Step::Patch => {}
+        Bump::None | Bump::Patch => {}
     }
     let keys = old
         .items
@@ -132,14 +129,14 @@ fn compare_package(
         let change = match (old.items.get(key), new.items.get(key)) {
             (Some(_), None) => Some("was removed".to_owned()),
             (Some(before), Some(after)) => difference(before, after),
-            (None, Some(added)) => match breaking_addition(added, key, present, old, name) {
-                Some(why) => Some(why.to_owned()),
-                None if step == Step::None => {
-                    find(
+            (None, Some(added)) => match breaking_addition(added, key, current, old, name) {
+                Some(reason) => Some(reason.to_owned()),
+                None if bump == Bump::None => {
+                    report(
                         key,
                         format!(
-                            "was added; step the patch version of {} above {}, so that an older host \
-                             can say what it lacks",
+                            "was added; bump the patch version of {} above {}, so that an older host \
+                             can report the version mismatch",
                             name, old.version
                         ),
                     );
@@ -150,10 +147,10 @@ fn compare_package(
             (None, None) => None,
         };
         if let Some(change) = change {
-            find(
+            report(
                 key,
                 format!(
-                    "{change}, which breaks plugins built for {}; step {}",
+                    "{change}, which breaks plugins built for {}; bump {}",
                     old.version,
                     if old.version.major == 0 {
                         "the minor version and keep the old generation loadable"
@@ -175,11 +172,11 @@ fn difference(before: &Item, after: &Item) -> Option<String> {
             let list =
                 |set: BTreeSet<&String>| set.into_iter().cloned().collect::<Vec<_>>().join(", ");
             let lost = list(before.difference(after).collect());
-            let won = list(after.difference(before).collect());
-            Some(match (lost.as_str(), won.as_str()) {
-                ("", won) => format!("gained `{won}` (make it a world of its own)"),
+            let gained = list(after.difference(before).collect());
+            Some(match (lost.as_str(), gained.as_str()) {
+                ("", gained) => format!("gained `{gained}` (add a new world instead)"),
                 (lost, "") => format!("lost `{lost}`"),
-                (lost, won) => format!("lost `{lost}` and gained `{won}`"),
+                (lost, gained) => format!("lost `{lost}` and gained `{gained}`"),
             })
         }
         _ if before == after => None,
@@ -187,11 +184,12 @@ fn difference(before: &Item, after: &Item) -> Option<String> {
     }
 }
 
-/// Why a new item breaks plugins: only a function that existing plugins would have to export does.
+/// Returns the reason if a new item is a breaking change, which is the case only for a function that existing plugins must
+/// export.
 fn breaking_addition(
     added: &Item,
     key: &str,
-    present: &Tree,
+    current: &Tree,
     old: &Package,
     package: &str,
 ) -> Option<&'static str> {
@@ -199,7 +197,7 @@ fn breaking_addition(
         return None;
     };
     let (interface, _) = key.split_once('/')?;
-    let is_exported = present
+    let is_exported = current
         .exported_by_plugins
         .contains(&format!("{package}/{interface}"));
     let is_new_interface = !old.items.contains_key(interface);

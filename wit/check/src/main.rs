@@ -1,7 +1,7 @@
-//! Checks the interfaces of this repository: the WIT keeps the promises of every release in `wit/released`, and the files
-//! that are made from an interface are what it says. Exit 0 when all is well, 1 with a line for each finding.
+//! Checks that the WIT is compatible with every release in `wit/released` and that the generated files are up to date. Prints one
+//! line per finding, and exits with code 1 if there are any.
 //!
-//! With `--write` the files are written anew instead of compared.
+//! With `--write`, regenerates the files instead of comparing them.
 
 use std::{env, fs, path::Path, process::ExitCode};
 
@@ -20,29 +20,25 @@ fn main() -> anyhow::Result<ExitCode> {
         let release = release?;
         if release.file_type()?.is_dir() {
             let version = release.file_name().display().to_string();
-            let broken = check(&release.path(), &root.join("wit"))?;
-            findings.extend(
-                broken
-                    .iter()
-                    .map(|promise| format!("released {version}: {promise}; see wit/VERSIONING.md")),
-            );
+            let violations = check(&release.path(), &root.join("wit"))?;
+            findings.extend(violations.iter().map(|violation| {
+                format!("released {version}: {violation}; see wit/VERSIONING.md")
+            }));
         }
     }
     for (name, contents) in generated::files(&root)? {
         let file = root.join(&name);
-        if fs::read(&file).is_ok_and(|kept| kept == contents) {
+        if fs::read(&file).is_ok_and(|existing| existing == contents) {
             continue;
         }
         if write {
-            if let Some(folder) = file.parent() {
-                fs::create_dir_all(folder)?;
+            if let Some(directory) = file.parent() {
+                fs::create_dir_all(directory)?;
             }
             fs::write(&file, contents)?;
             println!("{name}: written");
         } else {
-            findings.push(format!(
-                "{name}: not what its source says; write it anew with --write"
-            ));
+            findings.push(format!("{name}: out of date; regenerate it with --write"));
         }
     }
     for finding in &findings {

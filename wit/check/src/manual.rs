@@ -1,5 +1,4 @@
-//! Turns the descriptions of the WIT into the SDK's documentation: names as Rust spells them, and an example for each function
-//! that a benchmark calls.
+//! Adapts WIT doc comments for the SDK's rustdoc: converts names to Rust spelling and adds an example to each benchmark function.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,15 +8,17 @@ use wit_parser::{Resolve, TypeDefKind};
 const EXAMPLES: &str = include_str!("../examples.md");
 
 /// Hidden lines before an example. They declare the variables that examples use.
-const SURROUNDINGS: &str = "\
+const DOCTEST_PRELUDE: &str = "\
 # use kperf_sdk::benchmark::prelude::*;
 # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, \
 phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {";
 
-/// Adds its example to the description of each function that a benchmark calls.
+/// Appends an example to the doc comment of each function that benchmarks call.
 pub(crate) fn add_examples(resolve: &mut Resolve) -> anyhow::Result<()> {
     let sections = EXAMPLES.split("\n## ").skip(1);
-    let mut examples: BTreeMap<_, _> = sections.filter_map(|one| one.split_once('\n')).collect();
+    let mut examples: BTreeMap<_, _> = sections
+        .filter_map(|section| section.split_once('\n'))
+        .collect();
     for (_, interface) in &mut resolve.interfaces {
         let package = interface.package.map(|id| &*resolve.packages[id].name.name);
         let name = interface.name.as_deref().unwrap_or_default();
@@ -33,22 +34,22 @@ pub(crate) fn add_examples(resolve: &mut Resolve) -> anyhow::Result<()> {
                 .with_context(|| format!("wit/check/examples.md lacks `## {heading}`"))?;
             let code = example.replace("\n    ", "\n");
             description.push_str(&format!(
-                "\n\n```no_run\n{SURROUNDINGS}\n{}\n# Ok(()) }}\n```",
+                "\n\n```no_run\n{DOCTEST_PRELUDE}\n{}\n# Ok(()) }}\n```",
                 code.trim()
             ));
         }
     }
     ensure!(
         examples.is_empty(),
-        "wit/check/examples.md has examples of no function: {:?}",
+        "wit/check/examples.md has examples for unknown functions: {:?}",
         examples.keys()
     );
     Ok(())
 }
 
-/// Rewrites generated Rust for readers: `in-flight` in a description becomes `in_flight`, and a type of another interface is
+/// Adapts the generated Rust for rustdoc: `in-flight` in a description becomes `in_flight`, and a type of another interface is
 /// imported instead of aliased, so that signatures link to its page.
-pub(crate) fn for_readers(resolve: &Resolve, source: &str) -> String {
+pub(crate) fn adapt_for_rustdoc(resolve: &Resolve, source: &str) -> String {
     let mut names = BTreeSet::new();
     for (_, definition) in &resolve.types {
         if let TypeDefKind::Record(record) = &definition.kind {
@@ -67,11 +68,15 @@ pub(crate) fn for_readers(resolve: &Resolve, source: &str) -> String {
             format!("{indent}#[doc(hidden)] pub use {path}\n")
         }
         _ if line.trim_start().starts_with("///") => {
-            let spelled = |part: &str| match names.contains(part) {
+            let to_rust_name = |part: &str| match names.contains(part) {
                 true => part.replace('-', "_"),
                 false => part.to_owned(),
             };
-            line.split('`').map(spelled).collect::<Vec<_>>().join("`") + "\n"
+            line.split('`')
+                .map(to_rust_name)
+                .collect::<Vec<_>>()
+                .join("`")
+                + "\n"
         }
         _ => format!("{line}\n"),
     };

@@ -34,7 +34,7 @@ impl fmt::Display for Version {
 pub struct Tree {
     /// By name without version.
     pub packages: BTreeMap<String, Package>,
-    /// Interfaces some world exports, for example `kperf:core/identity`.
+    /// Interfaces exported by any world, for example `kperf:core/identity`.
     pub exported_by_plugins: BTreeSet<String>,
 }
 
@@ -43,14 +43,14 @@ pub struct Tree {
 pub struct Package {
     /// As declared.
     pub version: Version,
-    /// What it declares.
+    /// The package's declarations.
     pub items: Items,
 }
 
 /// A declaration in canonical form.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
-    /// An interface; its items stand beside it.
+    /// An interface. Its members are separate items.
     Interface,
     /// Definition of a type.
     Type(String),
@@ -75,15 +75,15 @@ impl fmt::Display for Item {
     }
 }
 
-/// A directory that is not WIT.
+/// An error reading a WIT directory.
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
-    /// The parser's objection.
+    /// The WIT does not parse.
     #[error("{path}: {reason}", path = path.display())]
     Parse {
         /// Directory.
         path: PathBuf,
-        /// With file and line.
+        /// The parser's message, with file and line.
         reason: String,
     },
     /// A package that cannot be compared.
@@ -99,7 +99,7 @@ pub enum ReadError {
 /// Reads a directory: one package in its `.wit` files, others under `deps/`.
 ///
 /// # Errors
-/// When it does not parse, or a package has no plain version.
+/// Fails if the WIT does not parse, or if a package has no version or a prerelease version.
 pub fn read(directory: &Path) -> Result<Tree, ReadError> {
     let mut resolve = Resolve::default();
     resolve
@@ -128,9 +128,10 @@ pub fn read(directory: &Path) -> Result<Tree, ReadError> {
             read_interface(&resolve, interface, *id, &mut items);
         }
         for (world, id) in &package.worlds {
-            if let Some(found) = resolve.worlds.get(*id) {
-                items.insert(format!("world {world}"), read_world(&resolve, found));
-                tree.exported_by_plugins.extend(exports(&resolve, found));
+            if let Some(world_def) = resolve.worlds.get(*id) {
+                items.insert(format!("world {world}"), read_world(&resolve, world_def));
+                tree.exported_by_plugins
+                    .extend(exports(&resolve, world_def));
             }
         }
         let version = Version {
@@ -195,7 +196,7 @@ fn exports(resolve: &Resolve, world: &World) -> Vec<String> {
         .collect()
 }
 
-/// `kperf:core@0.1/logging`: with as much of the version as tells incompatible ones apart.
+/// Returns the name with its semver compatibility range, for example `kperf:core@0.1/logging`.
 fn interface_name(resolve: &Resolve, id: InterfaceId) -> String {
     let Some(interface) = resolve.interfaces.get(id) else {
         return String::new();
@@ -237,16 +238,16 @@ fn signature(resolve: &Resolve, function: &Function) -> String {
     format!("{kind}func({params}){result}")
 }
 
-/// How a type is named where it is used.
+/// Formats a reference to a type.
 fn reference(resolve: &Resolve, ty: &Type) -> String {
     let Type::Id(id) = ty else {
         return format!("{ty:?}").to_lowercase();
     };
-    let Some(found) = resolve.types.get(*id) else {
+    let Some(type_def) = resolve.types.get(*id) else {
         return String::new();
     };
-    // A `use` is the type it names.
-    if let TypeDefKind::Type(Type::Id(original)) = found.kind
+    // Resolve a `use` to the original type.
+    if let TypeDefKind::Type(Type::Id(original)) = type_def.kind
         && resolve
             .types
             .get(original)
@@ -254,7 +255,7 @@ fn reference(resolve: &Resolve, ty: &Type) -> String {
     {
         return reference(resolve, &Type::Id(original));
     }
-    match (&found.name, found.owner) {
+    match (&type_def.name, type_def.owner) {
         (Some(name), TypeOwner::Interface(owner)) => {
             format!("{}.{name}", interface_name(resolve, owner))
         }
@@ -263,14 +264,14 @@ fn reference(resolve: &Resolve, ty: &Type) -> String {
     }
 }
 
-/// What a type is made of.
+/// Formats the definition of a type.
 fn definition(resolve: &Resolve, id: TypeId) -> String {
-    let Some(found) = resolve.types.get(id) else {
+    let Some(type_def) = resolve.types.get(id) else {
         return String::new();
     };
     let named = |ty: &Type| reference(resolve, ty);
     let optional = |ty: &Option<Type>| ty.as_ref().map_or_else(|| "_".to_owned(), named);
-    match &found.kind {
+    match &type_def.kind {
         TypeDefKind::Record(record) => braces("record", record.fields.iter(), |field| {
             format!("{}: {}", field.name, named(&field.ty))
         }),

@@ -1,5 +1,5 @@
 //! Each rule of `VERSIONING.md` on a small tree: one change at a time.
-#![allow(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
+#![allow(clippy::unwrap_used, reason = "a panic fails the test")]
 
 use std::{fs, path::Path};
 
@@ -73,7 +73,7 @@ fn after(changes: &[(&str, &str)]) -> Vec<String> {
 const ADDITION: (&str, &str) = ("emit: func(", "enabled: func() -> bool;\n  emit: func(");
 
 #[test]
-fn nothing_changed_nothing_found() {
+fn unchanged_wit_has_no_findings() {
     assert!(after(&[]).is_empty());
     let documented = ("/// Provided by the host.", "/// The host provides it.");
     assert!(after(&[documented]).is_empty());
@@ -82,14 +82,14 @@ fn nothing_changed_nothing_found() {
 }
 
 #[test]
-fn an_addition_needs_a_patch_step_and_no_more() {
-    let found = after(&[ADDITION]);
-    assert_eq!(found.len(), 1, "{found:?}");
+fn addition_requires_only_patch_bump() {
+    let findings = after(&[ADDITION]);
+    assert_eq!(findings.len(), 1, "{findings:?}");
     assert!(
-        found[0].contains("t:core log/enabled: was added"),
-        "{found:?}"
+        findings[0].contains("t:core log/enabled: was added"),
+        "{findings:?}"
     );
-    assert!(found[0].contains("patch version"), "{found:?}");
+    assert!(findings[0].contains("patch version"), "{findings:?}");
     assert!(
         after(&[
             ADDITION,
@@ -107,7 +107,7 @@ fn an_addition_needs_a_patch_step_and_no_more() {
 }
 
 #[test]
-fn what_a_compiled_plugin_notices_is_named() {
+fn reports_breaking_changes() {
     let cases = [
         (
             (
@@ -144,13 +144,13 @@ fn what_a_compiled_plugin_notices_is_named() {
     for (change, item) in cases {
         // A patch step is not enough.
         for versions in [&[][..], &PATCH] {
-            let found = after(&[&[change], versions].concat());
+            let findings = after(&[&[change], versions].concat());
             let named = format!("t:core {item}: ");
             assert!(
-                found
+                findings
                     .iter()
-                    .any(|f| f.starts_with(&named) && f.contains("step the minor version")),
-                "{item}: {found:?}"
+                    .any(|f| f.starts_with(&named) && f.contains("bump the minor version")),
+                "{item}: {findings:?}"
             );
         }
     }
@@ -163,66 +163,68 @@ const PATCH: [(&str, &str); 3] = [
 ];
 
 #[test]
-fn a_removed_interface_is_named_with_its_items() {
-    let found = after(&[
+fn reports_removed_interface() {
+    let findings = after(&[
         ("  import t:core/log@0.1.0;\n", ""),
         ("interface log {", "interface journal {"),
     ]);
     assert!(
-        found.iter().any(|f| f.contains("t:core log: was removed")),
-        "{found:?}"
+        findings
+            .iter()
+            .any(|f| f.contains("t:core log: was removed")),
+        "{findings:?}"
     );
     assert!(
-        found
+        findings
             .iter()
             .any(|f| f.contains("t:plugin world worker: lost")),
-        "{found:?}"
+        "{findings:?}"
     );
 }
 
 #[test]
-fn the_powers_of_a_world_do_not_grow() {
-    let found = after(&[(
+fn rejects_new_import_in_existing_world() {
+    let findings = after(&[(
         "import t:core/log@0.1.0;",
         "import t:core/log@0.1.0;\n  import extra: func();",
     )]);
-    assert_eq!(found.len(), 1, "{found:?}");
+    assert_eq!(findings.len(), 1, "{findings:?}");
     assert!(
-        found[0].contains("world worker: gained `import extra"),
-        "{found:?}"
+        findings[0].contains("world worker: gained `import extra"),
+        "{findings:?}"
     );
 }
 
 #[test]
-fn a_minor_step_allows_everything_in_its_package_and_reaches_its_users() {
-    let found = after(&[
+fn minor_bump_allows_breaking_changes_and_affects_dependents() {
+    let findings = after(&[
         ("message: string, ", ""),
         ("core@0.1.0", "core@0.2.0"),
         ("log@0.1.0", "log@0.2.0"),
         ("work@0.1.0", "work@0.2.0"),
     ]);
     assert!(
-        found.iter().all(|f| f.starts_with("t:plugin ")),
-        "{found:?}"
+        findings.iter().all(|f| f.starts_with("t:plugin ")),
+        "{findings:?}"
     );
     assert_eq!(
-        found.len(),
+        findings.len(),
         1,
-        "the worlds name other interfaces now: {found:?}"
+        "the worlds name other interfaces now: {findings:?}"
     );
 }
 
 #[test]
-fn versions_do_not_go_back() {
-    let found = after(&[
+fn rejects_version_downgrade() {
+    let findings = after(&[
         ("core@0.1.0", "core@0.0.9"),
         ("log@0.1.0", "log@0.0.9"),
         ("work@0.1.0", "work@0.0.9"),
     ]);
     assert!(
-        found
+        findings
             .iter()
-            .any(|f| f.contains("went back from 0.1.0 to 0.0.9")),
-        "{found:?}"
+            .any(|f| f.contains("was downgraded from 0.1.0 to 0.0.9")),
+        "{findings:?}"
     );
 }

@@ -17,22 +17,22 @@ import (
 type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 
-// What the host tells a benchmark about its run.
+// Information about the run, passed to `run`.
 type RunContext struct {
 	// The value of the label `kperf-host.io/run`, unique to this run.
 	RunId string
-	// Seed of every random choice, below 2^53.
+	// Seed for all randomness, below 2^53.
 	Seed uint64
-	// When the run started, in microseconds since 1970.
+	// When the run started, in microseconds since the Unix epoch.
 	StartUnixUs uint64
-	// Nothing is to be created: say with `progress` and `report-finding` what would be. Changes, loads and programs are
-	// `denied`.
+	// True for a dry run: create nothing, and describe the planned work with `progress` and `report-finding`. Changes, loads and
+	// programs are `denied`.
 	DryRun bool
 	// Labels that the user gave the run.
 	Labels []kperf_core_vocabulary.Label
 }
 
-// How it went, for the summary and the exit code.
+// The benchmark's result, which determines the summary and the exit code.
 type Verdict struct {
 	// False ends the run with exit code 3.
 	Passed bool

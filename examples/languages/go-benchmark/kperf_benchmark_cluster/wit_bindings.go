@@ -21,17 +21,17 @@ import (
 type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 
-// A kind as manifests spell it.
+// An API version and kind, as written in manifests.
 type Kind struct {
 	// For example `apps/v1`.
 	ApiVersion string
-	// For example `Deployment`; its plural `deployments` means the same.
+	// For example `Deployment`. The plural `deployments` is equivalent.
 	Kind string
 }
 
-// Which objects of a kind.
+// Selects objects of a kind.
 type Scope struct {
-	// Empty = every namespace, and what has none.
+	// Empty = all namespaces, and cluster-scoped objects.
 	Namespace string
 	// As kubectl's `--selector`; empty = all.
 	LabelSelector string
@@ -39,77 +39,76 @@ type Scope struct {
 	FieldSelector string
 }
 
-// One request about one object.
+// A request for a single object.
 type Operation struct {
-	// `create`, `apply`, `update` (the whole object anew), `patch`, `delete` or `get`.
+	// `create`, `apply`, `update` (replaces the whole object), `patch`, `delete` or `get`.
 	Verb string
 	// Kind of the object. `create`, `apply` and `update` read kind, namespace and name from the manifest, and need these three
 	// fields only with a subresource.
 	Of Kind
-	// Namespace of the object; empty for kinds without one.
+	// Namespace of the object; empty for cluster-scoped kinds.
 	Namespace string
 	// Name of the object.
 	Name string
-	// What has an address of its own below the object, such as `eviction`, `scale` or `status`; empty = the object.
-	// Of `create`, `update` and `patch`.
+	// For `create`, `update` and `patch`: a subresource such as `eviction`, `scale` or `status`; empty = the object itself.
 	Subresource string
-	// Of `patch`: `merge`, `json` or `strategic`.
+	// For `patch`: `merge`, `json` or `strategic`.
 	PatchType string
-	// The manifest or the patch. Of `delete` empty, or JSON with `gracePeriodSeconds` and `propagationPolicy`
-	// (`Background`, which is the default, or `Foreground`), as the API's DeleteOptions have them.
+	// The manifest or patch. For `delete`: empty, or DeleteOptions as JSON, with `gracePeriodSeconds` and `propagationPolicy`
+	// (`Background`, the default, or `Foreground`).
 	Body string
 }
 
-// Operations that are done one after the other, as one unit of the pace.
+// Operations that run sequentially and count as one unit for rate limiting.
 type Action struct {
-	// Intended time, in nanoseconds from the first `push`; ascending. Only looked at when the bulk is `scheduled`.
+	// Scheduled time, in nanoseconds since the first `push`; ascending. Ignored unless the bulk is `scheduled`.
 	AtNs uint64
-	// The requests of the action, in their order.
+	// The action's requests, in order.
 	Operations []Operation
 }
 
-// How a bulk runs.
+// Options for a bulk operation.
 type BulkOptions struct {
 	// Name of its phase in the report.
 	Name string
-	// Actions per second, each at a time computed from its number; 0 = as fast as `in-flight` lets.
+	// Actions per second, on a fixed schedule; 0 = as fast as `in-flight` allows.
 	RatePerSecond float64
-	// Actions that may be due at once at the start; 0 is taken as 1.
+	// Number of actions that may start immediately; 0 is treated as 1.
 	Burst uint32
-	// True if actions bring their times themselves; `rate-per-second` and `burst` are then not looked at.
+	// True if each action sets its own `at-ns`. `rate-per-second` and `burst` are then ignored.
 	Scheduled bool
-	// Most actions at once; 0 = 100 when there is a pace, else 10.
+	// Maximum number of concurrent actions; 0 = 100 if the bulk is paced, otherwise 10.
 	InFlight uint32
-	// True if the first operation that fails for good ends the bulk.
+	// True to stop at the first operation that fails permanently.
 	StopOnFailure bool
 }
 
-// What became of a bulk. Its latencies are in the report, as a phase.
+// The result of a bulk operation. Its latencies appear in the report as a phase.
 type BulkOutcome struct {
 	// Actions that were pushed.
 	Actions uint64
 	// Operations that succeeded.
 	Succeeded uint64
-	// Operations that failed for good, after any retries.
+	// Operations that failed permanently, after any retries.
 	Failed uint64
-	// Failures by class: the key `http/409` with the value `3`. `already-exists` is no class of its own: it counts those
-	// of `http/409` whose object exists.
+	// Failure counts by class, for example the key `http/409` with the value `3`. `already-exists` is not a separate class: it
+	// counts the subset of `http/409` where the object already exists.
 	Errors []kperf_core_vocabulary.Label
 	// Messages of the first failures.
 	Messages []string
-	// From the first intended time to the last answer.
+	// Time from the first scheduled action to the last response.
 	LengthNs uint64
-	// Operations answered per second over that time.
+	// Responses per second over that time.
 	AchievedRate float64
-	// Actions that started later than intended because `in-flight` was used up.
+	// Actions that started late because the `in-flight` limit was reached.
 	Late uint64
 }
 
 //go:wasmimport kperf:benchmark/cluster@0.1.3 [resource-drop]bulk
 func resourceDropBulk(handle int32)
 
-// Many changes at a pace. The host paces, sends and measures them. It retries 429, and transient errors such as 5xx or a
-// ResourceQuota conflict, unless a retry could apply a change twice.
+// A bulk operation: many changes at a controlled rate. The host paces, sends and measures the requests. It retries 429 and
+// transient errors, such as 5xx or a ResourceQuota conflict, unless a retry could apply a change twice.
 type Bulk struct {
 	handle *witRuntime.Handle
 }
@@ -153,9 +152,9 @@ func BulkFromBorrowHandle(handleValue int32) *Bulk {
 //go:wasmimport kperf:benchmark/cluster@0.1.3 [resource-drop]webhook
 func resourceDropWebhook(handle int32)
 
-// A webhook that this machine answers, to find out what a slow one does: it allows every change, and converts custom
-// resources by writing the wanted version into them. Answers go on until the objects of the run are deleted, also if the
-// resource is dropped. Since 0.1.1.
+// A webhook served by the host, for measuring the impact of a slow webhook. It admits every request, and converts custom
+// resources by setting the requested version. It keeps serving until the run's objects are deleted, even if this resource is
+// dropped. Since 0.1.1.
 type Webhook struct {
 	handle *witRuntime.Handle
 }
@@ -196,30 +195,30 @@ func WebhookFromBorrowHandle(handleValue int32) *Webhook {
 	return &Webhook{handle}
 }
 
-// When a call is made. Since 0.1.2.
+// The schedule of a call. Since 0.1.2.
 type CallTimes struct {
-	// From now to the first time.
+	// Delay before the first request.
 	AfterMs uint64
-	// From the beginning of one time to that of the next, at least 100; 0 = only once.
+	// Interval between the starts of consecutive requests, at least 100; 0 = send only once.
 	EveryMs uint64
 }
 
-// What a call brought. Since 0.1.2.
+// The response to a call. Since 0.1.2.
 type Reply struct {
 	// When the request was sent, in nanoseconds from the start of the run.
 	BeginNs uint64
-	// When its answer was whole.
+	// When the response was complete, on the same clock.
 	EndNs uint64
-	// At most 8 MiB; of `/metrics` 64 MiB.
+	// At most 8 MiB, or 64 MiB for `/metrics`.
 	Body []uint8
 }
 
 //go:wasmimport kperf:benchmark/cluster@0.1.3 [resource-drop]call
 func resourceDropCall(handle int32)
 
-// A request whose answer is no object. The host sends it while the benchmark goes on, without retries, and keeps the
-// replies; 64 are under way at most. Dropping it ends it. Failure code besides those above: `too-many` (20 000 may be
-// open). Since 0.1.2.
+// A request whose response is not a Kubernetes object. The host sends it in the background, without retries, and buffers the
+// replies. At most 64 requests are in flight. Dropping a call cancels it. Additional failure code: `too-many` (at most 20,000
+// may be open). Since 0.1.2.
 type Call struct {
 	handle *witRuntime.Handle
 }

@@ -20,7 +20,7 @@ import (
 
 type Failure = kperf_core_vocabulary.Failure
 
-// What a phase came to; the whole of it is in the report.
+// Summary of a phase. The report has the full results.
 type Outcome struct {
 	// Requests that were sent.
 	Sent uint64
@@ -32,20 +32,20 @@ type Outcome struct {
 	LengthNs uint64
 	// Requests per second over that time.
 	AchievedRate float64
-	// Median of the response times, which run from the moment a request was due.
+	// Median response time, measured from each request's scheduled send time.
 	ResponseP50Ns uint64
-	// Their 99th percentile.
+	// 99th percentile of the response time.
 	ResponseP99Ns uint64
 	// `completed`, `interrupted` or `failed`.
 	Ended string
-	// Why, when it failed; empty otherwise.
+	// The reason for a failure; otherwise empty.
 	Reason string
 }
 
 //go:wasmimport kperf:benchmark/load@0.1.3 [resource-drop]phase
 func resourceDropPhase(handle int32)
 
-// A load that runs while the benchmark goes on.
+// A load that runs in the background.
 type Phase struct {
 	handle *witRuntime.Handle
 }

@@ -21,20 +21,20 @@ import (
 type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 
-// Nodes of one shape. Each is named `<name>-<number>` from 0, and has the labels `type=kperf-virtualnodes` and
-// `alpha.kperf.io/nodepool=<name>`. The taint `kperf.io/nodepool` (`NoSchedule`) keeps off what does not tolerate it.
+// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
+// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
 type Pool struct {
-	// Name of the pool, and beginning of the names of its nodes.
+	// Name of the pool, and prefix of its node names.
 	Name string
 	// Number of nodes.
 	Nodes uint32
-	// Cores of each node.
+	// CPU cores per node.
 	Cpu uint32
-	// Memory of each node.
+	// Memory per node.
 	MemoryGib uint32
-	// Most pods on one node.
+	// Maximum number of pods per node.
 	MaxPods uint32
-	// More labels of the nodes.
+	// Additional node labels.
 	Labels []kperf_core_vocabulary.Label
 }
 

@@ -25,7 +25,7 @@ type Label = kperf_core_vocabulary.Label
 type Sample struct {
 	// Labels of the series.
 	Labels []kperf_core_vocabulary.Label
-	// Never NaN: such samples are left out.
+	// Never NaN: such samples are omitted.
 	Value float64
 }
 

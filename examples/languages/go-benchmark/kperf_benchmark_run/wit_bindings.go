@@ -23,18 +23,18 @@ type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 type Reading = kperf_benchmark_servers.Reading
 
-// How a program ended.
+// A program's exit status and output.
 type ProgramEnd struct {
-	// -1 when a signal ended it, its time limit among them.
+	// -1 if the program was terminated by a signal, including on timeout.
 	ExitCode int32
-	// The end of what it wrote, both streams together, at most 16 KiB.
+	// The last 16 KiB of standard output and standard error, combined.
 	Output string
 }
 
 //go:wasmimport kperf:benchmark/run@0.1.3 [resource-drop]program
 func resourceDropProgram(handle int32)
 
-// A program of the user's machine, for commands that the user's files name. Each must be allowed by name (`--allow`).
+// A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
 type Program struct {
 	handle *witRuntime.Handle
 }
@@ -75,29 +75,29 @@ func ProgramFromBorrowHandle(handleValue int32) *Program {
 	return &Program{handle}
 }
 
-// A number of the report, and what its limit says of it.
+// The result of evaluating a threshold.
 type Judged struct {
-	// In `unit`; none if there is no such number.
+	// The measured value in `unit`; none if the metric does not exist.
 	Measured witTypes.Option[float64]
 	// Base unit.
 	Unit string
-	// False if it is beyond its limit, or was not measured.
+	// False if the value violates the threshold or was not measured.
 	Passed bool
 }
 
-// A second of a load, or its last part.
+// A one-second interval of a load. The last interval may be shorter.
 type Second struct {
-	// When it began, in nanoseconds from the start of the run.
+	// Start of the interval, in nanoseconds from the start of the run.
 	BeginNs uint64
-	// Requests that were sent in it.
+	// Requests sent in the interval.
 	Sent uint64
-	// Requests that succeeded in it.
+	// Requests that succeeded in the interval.
 	Succeeded uint64
-	// Requests that failed in it.
+	// Requests that failed in the interval.
 	Failed uint64
-	// Median of the response times; 0 if nothing was answered.
+	// Median response time; 0 if there were no responses.
 	ResponseP50Ns uint64
-	// Their 99th percentile; 0 if nothing was answered.
+	// 99th percentile of the response time; 0 if there were no responses.
 	ResponseP99Ns uint64
 }
 

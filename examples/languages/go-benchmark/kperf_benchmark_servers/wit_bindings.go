@@ -21,35 +21,35 @@ import (
 type Failure = kperf_core_vocabulary.Failure
 type Label = kperf_core_vocabulary.Label
 
-// How many requests took at most so long.
+// A cumulative histogram bucket.
 type Bucket struct {
-	// Infinite in the last one, which counts all.
+	// Upper bound; infinite for the last bucket, which counts all requests.
 	AtMostSeconds float64
-	// Requests in this bucket and in those before it.
+	// Requests in this bucket and all lower buckets.
 	Count uint64
 }
 
-// Requests of one kind.
+// The latency histogram of one request type.
 type Answered struct {
 	// `GET`, `LIST`, `WATCH`, `POST`, `PUT`, `PATCH`, `APPLY`, `DELETE`, `DELETECOLLECTION`, `CONNECT`.
 	Verb string
 	// Empty for the core group.
 	Group string
-	// Plural; empty for what is no resource.
+	// Plural resource name; empty for non-resource requests.
 	Resource string
 	// For example `status`; empty = the object itself.
 	Subresource string
-	// How much they were about: `resource` (one object), `namespace` or `cluster`.
+	// `resource` (a single object), `namespace` or `cluster`.
 	Scope string
-	// From the first byte received to the last one written; ascending.
+	// Latency from the first byte received to the last byte written, in ascending buckets.
 	Times []Bucket
 }
 
-// A number of the API servers, as the report has it. Later versions add names.
+// An API server metric, as it appears in the report. Later versions may add metrics.
 type Measure struct {
 	// For example `server_queue_wait`.
 	Name string
-	// Tell measures of one name apart, for example by verb and resource.
+	// Labels that distinguish metrics with the same name, for example verb and resource.
 	Labels []kperf_core_vocabulary.Label
 	// In `unit`.
 	Value float64
@@ -60,7 +60,7 @@ type Measure struct {
 //go:wasmimport kperf:benchmark/servers@0.1.3 [resource-drop]reading
 func resourceDropReading(handle int32)
 
-// A moment from which on requests are counted.
+// A baseline snapshot of the servers' counters.
 type Reading struct {
 	handle *witRuntime.Handle
 }
@@ -101,20 +101,20 @@ func ReadingFromBorrowHandle(handleValue int32) *Reading {
 	return &Reading{handle}
 }
 
-// What the questions of a probe found.
+// The results of a readiness probe.
 type Readiness struct {
-	// Questions that were answered with yes.
+	// Checks that found the server ready.
 	Ready uint64
-	// Questions that were answered with no, or not at all.
+	// Checks that found the server not ready or got no response.
 	NotReady uint64
-	// From a question that found it not ready to the next one that found it ready, or to now.
+	// The longest time from a failed check to the next successful check, or to now.
 	LongestNotReadyNs uint64
 }
 
 //go:wasmimport kperf:benchmark/servers@0.1.3 [resource-drop]probe
 func resourceDropProbe(handle int32)
 
-// Asks an API server again and again whether it is ready (`/readyz`).
+// Polls an API server's readiness endpoint (`/readyz`).
 type Probe struct {
 	handle *witRuntime.Handle
 }

@@ -26,44 +26,44 @@ type Scope = kperf_benchmark_cluster.Scope
 
 // A condition on a field of an object.
 type Check struct {
-	// A JSON pointer (RFC 6901), extended by steps `[key=value]` that pick an element of a list:
+	// A JSON pointer (RFC 6901), extended with `[key=value]` segments that select a list element:
 	// `/status/conditions/[type=Ready]/status`.
 	Path string
-	// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers),
-	// `equals-field`, `at-least-field` (value is a path; a number that is absent on the left is 0).
+	// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers), `equals-field`,
+	// `at-least-field` (value is a path; a missing number at `path` counts as 0).
 	Op string
 	// JSON; empty for `exists` and `absent`.
 	Value string
 }
 
-// A point in the life of an object, reached once. The words `gone`, `present`, `sent` and `answered` are the host's
-// own: see `tracker`.
+// A point in an object's lifecycle, reached at most once. The names `gone`, `present`, `sent` and `answered` are reserved: see
+// `tracker`.
 type Milestone struct {
-	// The name by which `wait`, `report-latency` and the report know the milestone.
+	// Identifies the milestone in `wait`, `report-latency` and the report.
 	Name string
-	// All must hold; none = as soon as the object is seen.
+	// Conditions that must all hold; empty = reached as soon as the object is seen.
 	Checks []Check
-	// Reached by the deletion of the object, whatever the checks.
+	// True if deleting the object reaches the milestone, regardless of the checks.
 	OnDeletion bool
-	// Where the object itself says when, as RFC 3339: `/metadata/creationTimestamp`; empty = nowhere.
+	// Path of the object's own RFC 3339 timestamp for this milestone, such as `/metadata/creationTimestamp`; empty = none.
 	ApiTime string
 }
 
-// What to track.
+// Options for a tracker.
 type TrackerOptions struct {
-	// Names it in the report and in progress.
+	// Name of the tracker in the report and in progress output.
 	Name string
 	// The kind of objects to watch.
 	Of kperf_benchmark_cluster.Kind
 	// Namespace and selectors of the watch.
 	Within kperf_benchmark_cluster.Scope
-	// 1 to 32, in the order they are shown.
+	// 1 to 32 milestones, in display order.
 	Milestones []Milestone
 	// Paths whose latest value is kept for each object.
 	Capture []string
 }
 
-// How many objects reached a milestone.
+// The number of objects that reached a milestone.
 type MilestoneCount struct {
 	// Name of the milestone.
 	Name string
@@ -71,56 +71,56 @@ type MilestoneCount struct {
 	Reached uint64
 }
 
-// What a tracker has seen until now.
+// A tracker's current counters.
 type TrackerCounts struct {
-	// Objects ever seen.
+	// Total number of objects seen.
 	Seen uint64
 	// Objects that exist now.
 	Present uint64
-	// A count for each milestone, in their order.
+	// One count per milestone, in order.
 	Milestones []MilestoneCount
 	// Watch events received.
 	Events uint64
-	// How often the watch was begun anew after a break.
+	// Number of times the watch was re-established.
 	Reconnects uint64
-	// How often all objects were listed again.
+	// Number of times all objects were listed again.
 	Relists uint64
 }
 
-// When an object reached a milestone. Both are 0 when it never did.
+// The time at which an object reached a milestone. Both timestamps are 0 if it never did.
 type Stamp struct {
 	// Receive time, in nanoseconds from the start of the run.
 	ReceivedNs uint64
-	// The object's own time, in microseconds since 1970; 0 = it names none.
+	// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
 	ApiUnixUs uint64
-	// False when `received-ns` is only the time of learning about it: it was so before the tracker began, or
-	// happened while the watch was away. Latencies by the clock `received` leave such stamps out.
+	// False if `received-ns` is only an upper bound, because the transition happened before the tracker started or while the
+	// watch was disconnected. Latencies on the `received` clock exclude inexact timestamps.
 	Exact bool
 }
 
-// One object that a tracker has seen.
+// An object that a tracker has seen.
 type Tracked struct {
-	// Empty for kinds without one.
+	// Empty for cluster-scoped kinds.
 	Namespace string
 	// Name of the object.
 	Name string
-	// Tells the object from an earlier one of the same name.
+	// Distinguishes the object from an earlier object with the same name.
 	Uid string
 	// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
 	// bulk of this run.
 	SentNs uint64
-	// When that request was answered, by the same clock.
+	// When the response to that request arrived, on the same clock.
 	AnsweredNs uint64
-	// A stamp for each milestone, in their order.
+	// One timestamp per milestone, in order.
 	Stamps []Stamp
-	// The latest value for each path of `capture`, in their order, as JSON; empty = none.
+	// The latest value of each `capture` path, in order, as JSON; empty = none.
 	Captures []string
 }
 
 //go:wasmimport kperf:benchmark/tracking@0.1.3 [resource-drop]tracker
 func resourceDropTracker(handle int32)
 
-// One watch, kept alive through expiry, broken connections and restarts of the server.
+// A watch that recovers from expiry, broken connections and server restarts.
 type Tracker struct {
 	handle *witRuntime.Handle
 }
@@ -161,13 +161,13 @@ func TrackerFromBorrowHandle(handleValue int32) *Tracker {
 	return &Tracker{handle}
 }
 
-// A distribution of times, in nanoseconds.
+// Summary of a latency distribution, in nanoseconds.
 type Latency struct {
 	// Objects that reached both milestones.
 	Count uint64
-	// Objects that lack one of the two.
+	// Objects that lack either milestone.
 	Missing uint64
-	// The shortest time.
+	// The minimum.
 	MinNs uint64
 	// The median.
 	P50Ns uint64
@@ -177,7 +177,7 @@ type Latency struct {
 	P95Ns uint64
 	// The 99th percentile.
 	P99Ns uint64
-	// The longest time.
+	// The maximum.
 	MaxNs uint64
 	// The arithmetic mean.
 	MeanNs float64

@@ -63,7 +63,7 @@ func SourceFromBorrowHandle(rep int32) *Source {
 }
 
 type Opened struct {
-	// 1 to 10 000 shapes.
+	// 1 to 10,000 templates.
 	Templates []kperf_workload_requests.Template
 	Requests  *Source
 }

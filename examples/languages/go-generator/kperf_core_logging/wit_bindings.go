@@ -27,7 +27,7 @@ const (
 	LevelError uint8 = 4
 )
 
-// How much a message matters, least first.
+// Log levels, in order of increasing severity.
 type Level = uint8
 
 //go:wasmimport kperf:core/logging@0.1.0 enabled

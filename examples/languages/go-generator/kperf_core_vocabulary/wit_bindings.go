@@ -12,7 +12,7 @@ package kperf_core_vocabulary
 
 import ()
 
-// One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
+// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
 type Label struct {
 	// For example `phase`.
 	Key string
@@ -20,19 +20,19 @@ type Label struct {
 	Value string
 }
 
-// Why a call failed, in either direction.
+// An error returned by the host or by a plugin.
 type Failure struct {
-	// A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
-	// treat the others as fatal.
+	// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
+	// fatal.
 	Code string
-	// One sentence for the user.
+	// A one-sentence message for the user.
 	Message string
-	// What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
-	// `invalid-config` is about; the host adds where the user wrote it.
+	// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
+	// an `invalid-config` failure. The host adds the key's source location.
 	Hints []Label
 }
 
-// What a plugin says about itself.
+// Plugin metadata.
 type PluginInfo struct {
 	// Lower-case words joined by `-` or `_`, for example `quorum_list`.
 	Name string
@@ -40,10 +40,10 @@ type PluginInfo struct {
 	Version string
 	// One sentence, shown by `plugin list`.
 	Summary string
-	// JSON Schema (2020-12) of the plugin's configuration object; empty when it takes none.
-	// The host validates the configuration against it before it calls anything else.
-	// Its patterns have no look-around and no back-references.
-	// A root keyword `default` holds the configuration used when the user gives none. Other root keywords that begin with
-	// `x-` are facts about the plugin; a host passes over those that it does not know.
+	// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
+	// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
+	//
+	// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
+	// carry plugin metadata; the host ignores unknown ones.
 	ConfigSchema string
 }

@@ -16,105 +16,105 @@ import (
 
 type Label = kperf_core_vocabulary.Label
 
-// A request shape, declared once at `open`. Its index in `opened.templates` is its id.
+// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
 type Template struct {
-	// Name of the series this request is measured under, for example
-	// `LIST /api/v1/pods?limit=500&timeout=1m0s`: at most 1024 bytes. Each distinct name is a line of
-	// the result: mask what varies (`:name`). First-party names are `METHOD path`, to which kperf-compatible
-	// exporters add the server.
+	// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
+	// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
+	// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
 	Series string
 	// HTTP method, upper case.
 	Method string
-	// Path and query from the root of the API server, percent-encoded, beginning with `/`; used when a request brings no
-	// path. Empty if each request brings its own: one without is then a failure of the plugin.
+	// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
+	// must have its own path; a request without one is a plugin error.
 	Path string
-	// Headers of every request of this shape. The host adds `authorization` and, unless given here, `user-agent` and
-	// `accept` of the profile's content type. Connection-level headers are refused, and, unless the user
-	// granted `impersonate:users`, `impersonate-user` and `impersonate-group`; others that impersonate always are.
+	// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
+	// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
+	// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
 	Headers []kperf_core_vocabulary.Label
-	// Used when a request brings no body.
+	// Default body, for requests without their own.
 	Body []uint8
-	// How the exchange runs, from an open set:
-	// `request` (one answer, drained to its end);
-	// `watch-list` (a watch that ends, as a success, at the bookmark that closes the initial events);
-	// `watch` (a watch held for the hint `hold-ms`, then cancelled, a success).
-	// An empty string means `request`. A kind the host does not know is refused at `open`.
+	// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
+	//
+	// - `request`: a single response, read to the end.
+	// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
+	// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
 	Kind string
-	// What the host reads of an answer, of a refusal too, for `feedback`: JSON pointers (RFC 6901) into its
-	// body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
-	// At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
+	// Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+	// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
+	// is searched, and at most 64 KiB of values are captured per response.
 	Capture []string
-	// Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
+	// Additional settings. The host ignores unknown keys. Known key: `hold-ms`, required for templates of kind `watch`.
 	Hints []kperf_core_vocabulary.Label
 }
 
-// A column with a name, for what few plugins need and for what later versions add.
+// A named column, for rarely used data and future extensions.
 type Column struct {
 	Name string
-	// A number for each request, 0 = none. Of a column of texts, how many bytes of `text` are this request's.
+	// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
 	Numbers []uint64
-	// Texts back to back, used up exactly; empty in a column of numbers.
+	// The concatenated texts, with no bytes left over; empty in a numeric column.
 	Text []uint8
 }
 
-// Requests as columns. A column is either empty, meaning zero for every request, or has
-// `count` elements. Anything else is a failure of the plugin.
+// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
+// length is a plugin error.
 type Batch struct {
 	Count uint32
 	// Index of the template.
 	Template []uint32
-	// Bytes of `arena` that are this request's path; 0 = the template's.
+	// Length of the request's path in `arena`; 0 = use the template's path.
 	PathLen []uint32
-	// Bytes of `arena` that are this request's body; 0 = the template's.
+	// Length of the request's body in `arena`; 0 = use the template's body.
 	BodyLen []uint32
-	// Opaque to the host; comes back in `outcomes`. Stay below 2^53.
+	// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
 	Tag []uint64
-	// For each request in order: its path, then its body, back to back. Must be used up exactly. At most 16 MiB.
+	// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
 	Arena []uint8
-	// Columns that are seldom needed. Known:
-	// `hold-ms` (a number: how many milliseconds a request of the kind `watch` is held, instead of its template's hint);
-	// `deadline-ms` (a number: how many milliseconds an answer is waited for, if that is less than the profile's own
-	// deadline; a wait for a stream before it may take as long, and each further attempt);
-	// `header:NAME` (a text: the request's own value of a header that its template does not have, for example
-	// `header:if-match`; the template's alone are `accept`, `accept-encoding`, `content-type` and `user-agent`).
-	// A name that the host does not know is a failure of the plugin.
+	// Optional columns. An unknown name is a plugin error.
+	//
+	//   - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
+	//   - `deadline-ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
+	//     the wait for a stream and to each attempt.
+	//   - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
+	//     Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
 	Extra []Column
-	// True when the generator has nothing more to give; `count` may still be above zero.
+	// True if the generator has no requests after this batch. `count` may still be above zero.
 	Done bool
 }
 
-// What an instance of a generator works for.
+// Information about a generator instance, passed to `open`.
 type OpenContext struct {
-	// Seed of every random choice, below 2^53. Instances of one run differ by `shard` alone.
+	// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
 	Seed uint64
-	// This instance's number, from 0.
+	// Zero-based index of this instance.
 	Shard uint32
-	// How many instances share the work.
+	// Number of instances that share the work.
 	Shards uint32
-	// How long the client waits for an answer, in milliseconds; 0 = unlimited.
-	// First-party generators send it as the query parameter `timeout`.
+	// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
+	// `timeout`.
 	DeadlineMs uint64
-	// Facts by name; unknown ones are to be ignored. Known: `run-id`, `phase`, `entry`.
+	// Additional metadata. Ignore unknown keys. Known keys: `run-id`, `phase`, `entry`.
 	Labels []kperf_core_vocabulary.Label
 }
 
-// What became of earlier requests, as columns; the rule of `batch` holds.
+// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
 type Outcomes struct {
 	Count    uint32
 	Tag      []uint64
 	Template []uint32
-	// HTTP status; 0 = no answer was received. One that was cut off has its status, too: `failure` tells.
+	// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
 	Status []uint32
-	// From the actual send to the last byte, in nanoseconds; 0 = it was not sent.
+	// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
 	ServiceNs []uint64
-	// Bytes of the answer's body as they came over the wire, compressed or not.
+	// Size of the response body on the wire, before any decompression, in bytes.
 	Size []uint64
-	// Bytes of `arena` that hold this request's captured values: a JSON array with one element
-	// for each of `template.capture`, null where there was none or no room; 0 = no answer, or nothing to capture.
+	// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
+	// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
 	CaptureLen []uint32
 	Arena      []uint8
-	// Further columns; a missing one is zero for every request, unknown ones are to be ignored. Known:
-	// `failure` (a text, empty for a success: `http` is a status outside 2xx, `timeout` no answer before the
-	// deadline, so that nobody knows whether the server did it; `connection`, `http2-protocol`, `unknown`).
+	// Additional columns. A missing column means zero for every request. Ignore unknown columns.
+	//
+	//   - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+	//     deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
 	Extra []Column
 }
