@@ -1,33 +1,34 @@
-# Fails a pull request that makes its API server slower. The job has started one server without the change and one with it:
+# Fails a pull request that causes an API server performance regression. The job must first start two servers, one without the
+# change and one with it:
 #
-#   - uses: OWNER/kperf-host/examples/ci@v0.1.0
-#     with: {profile: load.yaml, before: before.kubeconfig, after: after.kubeconfig}
+#     - uses: OWNER/kperf-host/examples/ci@v0.1.0
+#       with: {profile: load.yaml, before: before.kubeconfig, after: after.kubeconfig}
 #
-# The table is in the summary of the job, and compare.xml in its working folder.
+# The comparison table goes to the job summary, and compare.xml to the working directory.
 name: kperf-host gate
-description: Fails if the second API server is slower than the first, or if too few runs are of use to tell.
+description: Fails if the second API server is slower than the first, or if there are too few valid runs to compare.
 inputs:
   profile:
-    description: The load, as kperf-host run takes it.
+    description: The load profile to pass to kperf-host run.
     required: true
   before:
     description: Kubeconfig of the server without the change.
     required: true
   after:
-    description: Kubeconfig of the server with it.
+    description: Kubeconfig of the server with the change.
     required: true
 runs:
   using: composite
   steps:
     - shell: bash
       env:
-        # GitHub leaves it empty within `run`.
+        # GitHub leaves github.action_repository empty inside `run`.
         REPOSITORY: ${{ github.action_repository || github.repository }}
         PROFILE: ${{ inputs.profile }}
         BEFORE: ${{ inputs.before }}
         AFTER: ${{ inputs.after }}
       run: |
-        # The release that this file came with, also if it is named by a commit.
+        # Use the release that this file belongs to, even if the action is pinned to a commit.
         version=$(sed -n 's/^version = "\(.*\)"/\1/p' "$GITHUB_ACTION_PATH/../../Cargo.toml")
         name=kperf-host-$version-$(uname -m)-unknown-linux-musl
         curl -fsSL "$GITHUB_SERVER_URL/$REPOSITORY/releases/download/v$version/$name.tar.gz" | tar -xz -C "$RUNNER_TEMP"

@@ -1,10 +1,10 @@
-# Five runners mix one of kperf's requests with a third party's generator. Build that first:
+# Five runners mix a kperf request type with a third-party generator. Build the generator first:
 #
 #   (cd examples/plugin-third-party && cargo build --release --target wasm32-wasip2)
 #   kperf-host rg run --local 5 --sim --runnergroup examples/runner-groups/mixed.yaml
 #
-# In a cluster the component goes to the runners with the group, compressed and checked on arrival. The rights of kperf's
-# requests are derived from them; what a stranger's component may do is said here.
+# In a cluster, the component is sent to the runners compressed and verified on arrival. Permissions for kperf's request types are
+# derived automatically; a third-party component needs the explicit grants below.
 count: 5
 name: mixed
 readyTimeout: 60
@@ -14,7 +14,7 @@ resources:
   requests: {cpu: 100m, memory: 64Mi}
 loadProfile:
   version: 1
-  description: lists beside favourite ConfigMaps
+  description: lists mixed with hot ConfigMap reads
   thresholds: ['response p99 <= 5s']
   specs:
     - rate: 40

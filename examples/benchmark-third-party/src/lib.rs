@@ -1,8 +1,8 @@
-//! How long a watch takes to tell of an object, while other clients list.
+//! Measures watch event latency while other clients list.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// What to create, and what goes on meanwhile.
+/// The ConfigMaps to create and the background load.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -16,10 +16,10 @@ struct Config {
     objects: u64,
     /// ConfigMaps created per second.
     rate_per_second: f64,
-    /// Size of each one's data.
+    /// Size of each ConfigMap's data, in bytes.
     #[schemars(range(max = 500_000))]
     bytes: usize,
-    /// Lists per second that other clients make meanwhile; 0 = none.
+    /// Background LIST requests per second; 0 = none.
     list_rate: f64,
 }
 
@@ -60,12 +60,19 @@ impl Benchmark for WatchPropagation {
             .milestone(Milestone::new("seen").api_time("/metadata/creationTimestamp"))
             .milestone(Milestone::new("deleted").on_deletion()),
         )?;
-        let listing = match config.list_rate {
-            rate if rate > 0.0 => Some(load::Phase::start("lists", &lists(&namespace, rate), 1)?),
+        let list_load = match config.list_rate {
+            rate if rate > 0.0 => Some(load::Phase::start(
+                "lists",
+                &list_profile(&namespace, rate),
+                1,
+            )?),
             _ => None,
         };
 
-        let bulk = Bulk::new(&BulkOptions::rate("create ConfigMaps", config.rate_per_second));
+        let bulk = Bulk::new(&BulkOptions::rate(
+            "create ConfigMaps",
+            config.rate_per_second,
+        ));
         let data = "x".repeat(config.bytes);
         for number in 0..config.objects {
             let manifest = json!({
@@ -86,7 +93,10 @@ impl Benchmark for WatchPropagation {
         let propagation =
             tracker.report_latency("propagation", &[], "sent", "seen", clock::RECEIVED)?;
 
-        let bulk = Bulk::new(&BulkOptions::rate("delete ConfigMaps", config.rate_per_second));
+        let bulk = Bulk::new(&BulkOptions::rate(
+            "delete ConfigMaps",
+            config.rate_per_second,
+        ));
         for number in 0..config.objects {
             let name = format!("watched-{number}");
             bulk.push(&[Action::of(Operation::delete(configmap(), &namespace, name))])?;
@@ -94,8 +104,8 @@ impl Benchmark for WatchPropagation {
         bulk.finish()?;
         tracker.wait("gone", created.succeeded, 60_000)?;
         tracker.report_latency("lifetime", &[], "seen", "deleted", clock::RECEIVED)?;
-        if let Some(listing) = listing {
-            let lists = listing.stop()?;
+        if let Some(list_load) = list_load {
+            let lists = list_load.stop()?;
             run::report_metric("lists", lists.succeeded as f64, "requests", &[]);
         }
         run::report_metric(
@@ -104,11 +114,11 @@ impl Benchmark for WatchPropagation {
             "objects-per-second",
             &[],
         );
-        // What a watch tells only after it was away has no time, and is missing from the latencies.
+        // Objects that were only seen after a watch reconnect have no exact timestamp and count as `missing`.
         Ok(Verdict::passed_if(
             propagation.count + propagation.missing == config.objects,
             format!(
-                "the watch told of {} of {} ConfigMaps, of {} in time",
+                "the watch reported {} of {} ConfigMaps, {} with an exact timestamp",
                 propagation.count + propagation.missing,
                 config.objects,
                 propagation.count
@@ -117,8 +127,8 @@ impl Benchmark for WatchPropagation {
     }
 }
 
-/// A load profile with one spec, as `kperf-host run --profile` takes it.
-fn lists(namespace: &str, rate: f64) -> String {
+/// Returns a single-spec load profile, in the format of `kperf-host run --profile`.
+fn list_profile(namespace: &str, rate: f64) -> String {
     json!({
         "version": 1,
         "specs": [{

@@ -1,15 +1,15 @@
-//! Sends results as OpenTelemetry metrics over HTTP, to a collector or whatever else speaks OTLP: during the run what there is so
-//! far, and at its end all of it.
+//! Sends results as OpenTelemetry metrics to an OTLP/HTTP endpoint: running totals during the run, and the full results at its
+//! end.
 
 mod metrics;
 mod totals;
 
 use kperf_sdk::exporter::prelude::*;
 
-use metrics::{Moment, document};
+use metrics::{TimeRange, document};
 use totals::Totals;
 
-/// The service whose metrics these are.
+/// The service that the metrics are attributed to.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -33,12 +33,12 @@ impl Default for Config {
 
 struct Otlp {
     sink: String,
-    /// Attributes of the resource.
+    /// OpenTelemetry resource attributes.
     resource: Vec<Value>,
-    so_far: Totals,
-    /// When the first interval began; other moments of one run would look like a restart.
+    running_totals: Totals,
+    /// Start of the first interval. It must stay constant: a different start time would look like a counter reset.
     start_ns: Option<u64>,
-    /// When the last interval ended.
+    /// End of the latest interval.
     end_ns: u64,
 }
 
@@ -47,7 +47,7 @@ impl Exporter for Otlp {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if context.sink_kind != "http" {
-            let message = "otlp sends to a URL, such as http://localhost:4318";
+            let message = "otlp requires a URL destination, such as http://localhost:4318";
             return Err(Failure::new("wrong-kind", message));
         }
         Ok(Self {
@@ -56,7 +56,7 @@ impl Exporter for Otlp {
                 metrics::attribute("service.name", &config.service),
                 metrics::attribute("service.instance.id", &context.run_id),
             ],
-            so_far: Totals::default(),
+            running_totals: Totals::default(),
             start_ns: None,
             end_ns: 0,
         })
@@ -70,13 +70,14 @@ impl Exporter for Otlp {
         for interval in &batch {
             let begin_ns = interval.start_unix_us * 1000;
             self.start_ns.get_or_insert(begin_ns);
-            self.so_far.add(&interval.phase, &interval.series)?;
+            self.running_totals.add(&interval.phase, &interval.series)?;
         }
         self.end_ns = end_ns;
         let start_ns = self.start_ns.unwrap_or(end_ns);
-        let so_far = metrics::of_requests(&self.so_far, Moment { start_ns, end_ns });
-        if let Err(failure) = self.send(so_far) {
-            kperf_sdk::warn!("the results so far were not sent: {}", failure.message);
+        let request_metrics =
+            metrics::request_metrics(&self.running_totals, TimeRange { start_ns, end_ns });
+        if let Err(failure) = self.send(request_metrics) {
+            kperf_sdk::warn!("cannot send intermediate results: {}", failure.message);
         }
         Ok(())
     }
@@ -87,14 +88,14 @@ impl Exporter for Otlp {
             totals.add(&phase.name, &phase.series)?;
         }
         let begin_ns = report.start_unix_us * 1000;
-        let moment = Moment {
+        let range = TimeRange {
             start_ns: self.start_ns.unwrap_or(begin_ns),
-            // A Prometheus refuses the whole request unless each point is at least a millisecond later than the one before.
+            // Prometheus rejects the whole request unless each point is at least a millisecond later than the previous one.
             end_ns: (begin_ns + report.length_ns).max(self.end_ns + 1_000_000),
         };
-        let mut all = metrics::of_requests(&totals, moment);
-        all.extend(metrics::of_run(&report, moment)?);
-        self.send(all)
+        let mut all_metrics = metrics::request_metrics(&totals, range);
+        all_metrics.extend(metrics::run_metrics(&report, range)?);
+        self.send(all_metrics)
     }
 }
 

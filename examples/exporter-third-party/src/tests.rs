@@ -14,7 +14,7 @@ fn requests_are_counted_by_phase_and_series() {
         series: vec![series],
         ..report::Phase::default()
     };
-    let whole = Report {
+    let report = Report {
         phases: vec![phase],
         ..Report::default()
     };
@@ -25,7 +25,7 @@ fn requests_are_counted_by_phase_and_series() {
         labels: Vec::new(),
     };
     let exporter = Otlp::begin(context, Config::default()).unwrap();
-    exporter.finish(whole).unwrap();
+    exporter.finish(report).unwrap();
     let sent = testing::deliveries("collector");
     let body: Value = serde_json::from_slice(&sent[0].body).unwrap();
     let requests = &body["resourceMetrics"][0]["scopeMetrics"][0]["metrics"][0];

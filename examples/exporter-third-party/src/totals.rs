@@ -1,4 +1,4 @@
-//! Counts and times of each kind of request, from the intervals of a run or from its phases.
+//! Accumulates counts and latencies per request type, from a run's intervals or phases.
 
 use std::{collections::BTreeMap, io::Cursor};
 
@@ -12,31 +12,31 @@ pub(crate) const BOUNDS: [f64; 18] = [
     5.0, 10.0, 30.0, 60.0,
 ];
 
-/// By phase and series.
+/// Totals by phase and series.
 #[derive(Default)]
-pub(crate) struct Totals(pub(crate) BTreeMap<(String, String), Requests>);
+pub(crate) struct Totals(pub(crate) BTreeMap<(String, String), SeriesTotals>);
 
 #[derive(Default)]
-pub(crate) struct Requests {
+pub(crate) struct SeriesTotals {
     pub(crate) succeeded: u64,
     pub(crate) failed: u64,
     pub(crate) errors: Counts,
     pub(crate) received_bytes: u64,
-    pub(crate) response_time: Times,
-    pub(crate) service_time: Times,
+    pub(crate) response_time: LatencyHistogram,
+    pub(crate) service_time: LatencyHistogram,
 }
 
 #[derive(Default)]
-pub(crate) struct Times {
-    /// One bucket more than there are bounds, for what takes longer.
+pub(crate) struct LatencyHistogram {
+    /// One bucket per bound, plus an overflow bucket.
     pub(crate) buckets: [u64; BOUNDS.len() + 1],
     pub(crate) count: u64,
     pub(crate) sum_seconds: f64,
 }
 
 impl Totals {
-    pub(crate) fn add(&mut self, phase: &str, all: &[Series]) -> Result<(), Failure> {
-        for series in all {
+    pub(crate) fn add(&mut self, phase: &str, series_list: &[Series]) -> Result<(), Failure> {
+        for series in series_list {
             let key = (phase.to_owned(), series.name.clone());
             let requests = self.0.entry(key).or_default();
             requests.succeeded += series.succeeded;
@@ -52,7 +52,7 @@ impl Totals {
     }
 }
 
-impl Times {
+impl LatencyHistogram {
     pub(crate) fn add(&mut self, times: &kperf_sdk::report::Histogram) -> Result<(), Failure> {
         if times.count == 0 {
             return Ok(());
@@ -78,5 +78,5 @@ fn decode(text: &str) -> Result<Histogram<u64>, Failure> {
                 .deserialize(&mut Cursor::new(bytes))
                 .ok()
         })
-        .ok_or_else(|| Failure::new("invalid-report", "a histogram of the report is damaged"))
+        .ok_or_else(|| Failure::new("invalid-report", "cannot decode a histogram in the report"))
 }

@@ -3,7 +3,7 @@ kind: Job
 metadata:
   name: kperf-benchmark
 spec:
-  # A benchmark that failed is looked at, not repeated.
+  # Do not retry: a failed run should be investigated.
   backoffLimit: 0
   template:
     spec:
@@ -17,9 +17,9 @@ spec:
         - name: kperf-host
           image: kperf-host
           command: [kperf-host]
-          # The report is data and goes to standard output; what people read goes to standard error.
+          # The report goes to standard output, and human-readable messages to standard error.
           args: [run, --plugin, pod_startup_latency, --plain, --output, json=-]
-          # Compiled plugins are cached below the home folder.
+          # Compiled plugins are cached in the home directory.
           env:
             - {name: HOME, value: /tmp}
           resources:

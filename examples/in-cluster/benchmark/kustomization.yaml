@@ -8,7 +8,7 @@ resources:
   - namespace.yaml
   - rbac.yaml
   - job.yaml
-# Where your image is.
+# Set this to your image.
 images:
   - name: kperf-host
     newTag: latest

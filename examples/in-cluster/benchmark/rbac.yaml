@@ -3,8 +3,8 @@ kind: ServiceAccount
 metadata:
   name: kperf-benchmark
 ---
-# A benchmark works in namespaces that it makes, whose names are not known beforehand: that is why these rights are
-# for the whole cluster. The host lets the plugin use them in the run's own namespaces only.
+# These permissions are cluster-wide because a benchmark creates namespaces whose names are not known in advance. The host
+# restricts the plugin to the run's own namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -11,7 +11,7 @@ resources:
 configMapGenerator:
   - name: kperf-profile
     files: [profile.yaml]
-# Where your image is.
+# Set this to your image.
 images:
   - name: kperf-host
     newTag: latest

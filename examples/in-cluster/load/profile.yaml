@@ -1,5 +1,5 @@
 version: 1
-description: lists as controllers and people make them
+description: typical LIST requests from controllers and users
 specs:
   - rate: 50
     duration: 60

@@ -3,7 +3,7 @@ kind: ServiceAccount
 metadata:
   name: kperf-load
 ---
-# What the profile asks for, and no more; cluster-wide because it lists across namespaces.
+# Only the permissions that the profile needs. They are cluster-wide because it lists across namespaces.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

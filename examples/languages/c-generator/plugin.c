@@ -1,6 +1,6 @@
 // Gets random pods from the API server's watch cache.
 //
-// Generated code frees what is returned to the host, so that all of it must come from `malloc`: strings are copied with
+// The generated bindings free everything that is returned to the host, so it must be allocated with `malloc`. Copy strings with
 // `generator_string_dup`.
 
 #include <stdio.h>
@@ -10,10 +10,10 @@
 #include "generator.h"
 
 #define PATH "/api/v1/namespaces/ns-%u/pods/pod-%u?resourceVersion=0"
-// Two numbers of 10 digits take the place of two `%u`.
-enum { LONGEST_PATH = sizeof PATH + 2 * (10 - 2) };
+// Each `%u` expands to at most 10 digits.
+enum { MAX_PATH_SIZE = sizeof PATH + 2 * (10 - 2) };
 
-// The host checks a configuration against this before `open`, and its errors name the key.
+// The host validates the configuration against this schema before calling `open`.
 static const char schema[] = {
 #embed "schema.json"
     , 0};
@@ -30,8 +30,8 @@ void exports_kperf_core_identity_describe(exports_kperf_core_identity_plugin_inf
     generator_string_dup(&info->config_schema, schema);
 }
 
-// All keys of the schema have numbers, and none is ever missing: that needs no JSON library.
-static double number(const char *config, const char *key) {
+// Every key in the schema is numeric and always present, so no JSON library is needed.
+static double config_number(const char *config, const char *key) {
     return strtod(strchr(strstr(config, key), ':') + 1, NULL);
 }
 
@@ -41,9 +41,9 @@ bool exports_kperf_workload_generator_open(exports_kperf_workload_generator_open
                                            exports_kperf_workload_generator_failure_t *failure) {
     exports_kperf_workload_generator_source_t *source = malloc(sizeof *source);
     char *json = strndup((char *)config->ptr, config->len);
-    source->namespaces = number(json, "\"namespaces\"");
-    source->pods = number(json, "\"pods\"");
-    // Shards of one run have the same seed. It has 53 bits, so that the number of the shard fits in above it.
+    source->namespaces = config_number(json, "\"namespaces\"");
+    source->pods = config_number(json, "\"pods\"");
+    // All shards get the same 53-bit seed. Put the shard index in the upper bits to give each its own sequence.
     source->random = context->seed | (uint64_t)context->shard << 53;
     free(json);
     generator_string_free(config);
@@ -62,8 +62,8 @@ void exports_kperf_workload_generator_source_destructor(exports_kperf_workload_g
     free(source);
 }
 
-// A number below `limit`, by splitmix64. All chance comes from the seed, so that a run can be repeated.
-static uint32_t below(uint32_t limit, uint64_t *random) {
+// Returns a random number below `limit` (splitmix64). All randomness comes from the seed, so runs are reproducible.
+static uint32_t random_below(uint32_t limit, uint64_t *random) {
     uint64_t mixed = *random += 0x9e3779b97f4a7c15;
     mixed = (mixed ^ mixed >> 30) * 0xbf58476d1ce4e5b9;
     mixed = (mixed ^ mixed >> 27) * 0x94d049bb133111eb;
@@ -75,10 +75,10 @@ bool exports_kperf_workload_generator_method_source_next(exports_kperf_workload_
                                                          exports_kperf_workload_generator_batch_t *batch,
                                                          exports_kperf_workload_generator_failure_t *failure) {
     uint32_t *lengths = malloc(limit * sizeof *lengths);
-    char *paths = malloc(limit * LONGEST_PATH), *end = paths;
+    char *paths = malloc(limit * MAX_PATH_SIZE), *end = paths;
     for (uint32_t i = 0; i < limit; i++) {
-        uint32_t namespace = below(source->namespaces, &source->random);
-        uint32_t pod = below(source->pods, &source->random);
+        uint32_t namespace = random_below(source->namespaces, &source->random);
+        uint32_t pod = random_below(source->pods, &source->random);
         lengths[i] = sprintf(end, PATH, namespace, pod);
         end += lengths[i];
     }

@@ -1,4 +1,4 @@
-// What a generator gets and gives, as JavaScript sees it. `wit/deps` describes each field.
+// JavaScript types of the generator interface. `wit/deps` documents each field.
 
 interface Label { key: string; value: string }
 interface Failure { code: string; message: string; hints: Label[] }

@@ -1,6 +1,6 @@
 // Gets random pods from the API server's watch cache.
 
-// The host checks a configuration against this before `open`, and its errors name the key.
+// The host validates the configuration against this schema before calling `open`.
 const schema = {
   type: 'object',
   properties: {
@@ -10,7 +10,7 @@ const schema = {
       minimum: 1,
     },
     pods: {
-      description: 'In each namespace they are called `pod-0` to `pod-<pods - 1>`.',
+      description: 'Pods in each namespace are named `pod-0` to `pod-<pods - 1>`.',
       type: 'integer',
       minimum: 1,
     },
@@ -33,7 +33,7 @@ export const identity = {
 };
 
 /**
- * Like `Math.random`, but the same seed gives the same numbers, so that a run can be repeated (mulberry32).
+ * Returns a seeded replacement for `Math.random` (mulberry32), so runs are reproducible.
  * @param {number} state
  */
 function seededRandom(state) {
@@ -46,11 +46,11 @@ function seededRandom(state) {
 }
 
 /**
- * QuickJS has no `TextEncoder`. Paths are ASCII; use `encodeURIComponent` for other letters.
+ * QuickJS has no `TextEncoder`. Paths are ASCII; use `encodeURIComponent` for other characters.
  * @param {string[]} texts
  */
 function bytes(texts) {
-  return Uint8Array.from(texts.join(''), (letter) => letter.charCodeAt(0));
+  return Uint8Array.from(texts.join(''), (character) => character.charCodeAt(0));
 }
 
 class Source {
@@ -101,14 +101,14 @@ export const generator = {
     const template = {
       series: 'GET /api/v1/namespaces/:namespace/pods/:name?resourceVersion=0',
       method: 'GET',
-      path: '', // each request has its own
+      path: '', // set per request
       headers: [],
       body: new Uint8Array(),
       kind: '',
       capture: [],
       hints: [],
     };
-    // Shards of one run have the same seed.
+    // All shards get the same seed, so mix in the shard index.
     const random = seededRandom(Number(context.seed) ^ (context.shard << 24));
     return { templates: [template], requests: new Source(config, random) };
   },

@@ -1,4 +1,4 @@
-"""Writes a line of CSV for each kind of request in each phase."""
+"""Writes one CSV row for each request type in each phase."""
 
 import csv
 import io
@@ -11,8 +11,8 @@ from wit_world.imports import sink
 from wit_world.imports.vocabulary import PluginInfo
 
 
-def text(name: str) -> str:
-    """Names come from others, and a spreadsheet would compute what begins like a formula."""
+def escape_formula(name: str) -> str:
+    """Prevents CSV injection: names are untrusted, and spreadsheets evaluate cells that look like formulas."""
     return "'" + name if name.startswith(("=", "+", "-", "@", "\t", "\r", "\n")) else name
 
 
@@ -21,35 +21,35 @@ class Identity(exports.Identity):
         return PluginInfo(
             name="hot-pods",
             version="0.1.0",
-            summary="Writes count and latencies of each kind of request as CSV.",
-            config_schema="",  # there is nothing to configure
+            summary="Writes the count and latency of each request type as CSV.",
+            config_schema="",  # no configuration
         )
 
 
 class Exporter(exports.Exporter):
-    # Every call gets a new object, so the class keeps what later calls need.
+    # Each call runs on a new instance, so state is stored on the class.
     destination: ClassVar[str]
 
     def begin(self, context: BeginContext, config: str) -> None:
         Exporter.destination = context.sink
 
     def intervals(self, batch: str) -> None:
-        """Seconds of the run that goes on. Only the whole is written here."""
+        """Receives per-second results during the run. This exporter only writes the final report."""
 
     def finish(self, reports: list[str]) -> None:
-        # When runs are compared, the first report is the comparison, and theirs follow.
+        # In a comparison, the first report is the comparison itself, followed by the runs.
         report = json.loads(reports[0])
-        lines = io.StringIO()
-        table = csv.writer(lines, quoting=csv.QUOTE_NONNUMERIC)
-        table.writerow(["phase", "series", "count", "p50_ns", "p99_ns"])
+        buffer = io.StringIO()
+        writer = csv.writer(buffer, quoting=csv.QUOTE_NONNUMERIC)
+        writer.writerow(["phase", "series", "count", "p50_ns", "p99_ns"])
         for phase in report["phases"]:
             for series in phase["series"]:
-                times = series["response_time"]
-                # Without a success there are no percentiles, and their cells stay empty.
-                p50, p99 = map(times["percentiles_ns"].get, ["p50", "p99"])
-                names = [text(phase["name"]), text(series["name"])]
-                table.writerow([*names, times["count"], p50, p99])
+                latency = series["response_time"]
+                # A series without successful requests has no percentiles, so those cells stay empty.
+                p50, p99 = map(latency["percentiles_ns"].get, ["p50", "p99"])
+                names = [escape_formula(phase["name"]), escape_formula(series["name"])]
+                writer.writerow([*names, latency["count"], p50, p99])
         output = sink.open(self.destination, "")
-        for line in lines.getvalue().splitlines(keepends=True):
+        for line in buffer.getvalue().splitlines(keepends=True):
             output.write(line.encode())
         output.finish()

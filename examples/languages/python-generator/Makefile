@@ -3,7 +3,7 @@ WORLD = generator
 hot-pods.wasm: Makefile plugin.py $(wildcard wit/*.wit wit/deps/*/*.wit)
 	componentize-py --wit-path wit --world $(WORLD) componentize plugin --output $@
 
-# Writes the modules that plugin.py imports, for mypy and for editors.
+# Generates the bindings that plugin.py imports, for mypy and editors, and type-checks the plugin.
 .PHONY: check
 check:
 	rm -rf .types

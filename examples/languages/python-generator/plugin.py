@@ -9,7 +9,7 @@ from wit_world.exports import generator
 from wit_world.imports.requests import Batch, OpenContext, Template
 from wit_world.imports.vocabulary import PluginInfo
 
-# The host checks a configuration against this before `open`, and its errors name the key.
+# The host validates the configuration against this schema before calling `open`.
 SCHEMA = {
     "type": "object",
     "properties": {
@@ -19,7 +19,7 @@ SCHEMA = {
             "minimum": 1,
         },
         "pods": {
-            "description": "In each namespace they are called `pod-0` to `pod-<pods - 1>`.",
+            "description": "Pods in each namespace are named `pod-0` to `pod-<pods - 1>`.",
             "type": "integer",
             "minimum": 1,
         },
@@ -47,7 +47,7 @@ class Source(generator.Source):
         self.random = random
 
     def path(self) -> bytes:
-        # `randrange` is slower, and this runs for every request.
+        # This is the hot path, and `random` is faster than `randrange`.
         namespace = int(self.random.random() * self.namespaces)
         pod = int(self.random.random() * self.pods)
         return f"/api/v1/namespaces/ns-{namespace}/pods/pod-{pod}?resourceVersion=0".encode()
@@ -69,12 +69,12 @@ class Source(generator.Source):
 
 class Generator(exports.Generator):
     def open(self, context: OpenContext, config: str) -> generator.Opened:
-        # All chance comes from the seed, so that a run can be repeated. Shards of one run have the same seed.
+        # Derive all randomness from the seed, so runs are reproducible. All shards get the same seed, so mix in the shard index.
         random = Random(f"{context.seed}/{context.shard}")
         template = Template(
             series="GET /api/v1/namespaces/:namespace/pods/:name?resourceVersion=0",
             method="GET",
-            path="",  # each request has its own
+            path="",  # set per request
             headers=[],
             body=b"",
             kind="",

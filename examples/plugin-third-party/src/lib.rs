@@ -1,8 +1,8 @@
-//! Gets ConfigMaps `<name>-0` to `<name>-<keySpaceSize - 1>`, of which the first `hotKeys` get `hotShare` of the reads.
+//! Gets ConfigMaps `<name>-0` to `<name>-<keySpaceSize - 1>`. The first `hotKeys` receive `hotShare` of the reads.
 
 use kperf_sdk::generator::prelude::*;
 
-/// Which ConfigMaps to get, and how unevenly.
+/// The ConfigMaps to get and the skew of the reads.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -14,21 +14,21 @@ struct Config {
     #[schemars(length(min = 1))]
     namespace: String,
     /// ConfigMaps are named `<name>-<number>`.
-    #[serde(default = "cm")]
+    #[serde(default = "default_name")]
     #[schemars(length(min = 1))]
     name: String,
-    /// How many ConfigMaps there are.
+    /// Number of ConfigMaps.
     #[schemars(range(min = 2))]
     key_space_size: u64,
-    /// How many of them are hot; fewer than there are.
+    /// Number of hot ConfigMaps; must be below `keySpaceSize`.
     #[schemars(range(min = 1))]
     hot_keys: u64,
-    /// Share of the reads that go to the hot ones.
+    /// Fraction of reads that go to hot ConfigMaps.
     #[schemars(range(min = 0.0, max = 1.0))]
     hot_share: f64,
 }
 
-fn cm() -> String {
+fn default_name() -> String {
     "cm".to_owned()
 }
 
@@ -52,7 +52,7 @@ impl Generator for HotConfigMaps {
         config: Config,
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
-        // A schema can't compare two keys; what it can't say is checked here.
+        // JSON Schema cannot compare two keys, so check this rule here.
         if config.hot_keys >= config.key_space_size {
             let message = format!(
                 "hotKeys must be below keySpaceSize ({})",
@@ -61,15 +61,15 @@ impl Generator for HotConfigMaps {
             return Err(Failure::invalid_config("hotKeys", message));
         }
         let collection = format!("/api/v1/namespaces/{}/configmaps", config.namespace);
-        let mut series = |heat: &str| {
+        let mut add_template = |placeholder: &str| {
             templates.add(Template::get(
-                format!("GET {collection}/:{heat}"),
+                format!("GET {collection}/:{placeholder}"),
                 &collection,
             ))
         };
         Ok(Self {
-            hot: series("hot"),
-            cold: series("cold"),
+            hot: add_template("hot"),
+            cold: add_template("cold"),
             random: context.random(),
             prefix: format!("{collection}/{}-", config.name),
             config,
@@ -99,7 +99,7 @@ mod tests {
     use kperf_sdk::testing;
 
     #[test]
-    fn hot_keys_get_their_share() {
+    fn hot_keys_receive_configured_share() {
         let opened =
             testing::open::<HotConfigMaps>(HotConfigMaps::default_config().unwrap()).unwrap();
         let (requests, _) = opened.next(10_000).unwrap();
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn more_hot_keys_than_keys_are_refused() {
+    fn rejects_hot_keys_covering_key_space() {
         let config = json!({"namespace": "a", "keySpaceSize": 5, "hotKeys": 5, "hotShare": 0.5});
         let failure = testing::open::<HotConfigMaps>(config).err().unwrap();
         assert_eq!(failure.find_hint("key"), Some("hotKeys"));

@@ -1,8 +1,8 @@
-//! Bandwidth between two hosts by nuttcp: how it is run, and what the line of `-fparse` says.
+//! Measures bandwidth between two hosts with nuttcp, using its `-fparse` output.
 
 use kperf_sdk::tool::prelude::*;
 
-/// Parameters of a test.
+/// Test parameters.
 #[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -11,10 +11,10 @@ use kperf_sdk::tool::prelude::*;
     default
 )]
 struct Config {
-    /// How long to send.
+    /// Test duration.
     #[schemars(range(min = 1, max = 3600))]
     duration_seconds: u32,
-    /// Streams at once.
+    /// Number of parallel streams.
     #[schemars(range(min = 1, max = 64))]
     streams: u16,
 }
@@ -71,32 +71,32 @@ impl Tool for Nuttcp {
 
     fn parse(finished: &Output) -> Result<Vec<Reading>, Failure> {
         if finished.timed_out {
-            return Err(Failure::new("timed_out", "ended at its time limit"));
+            return Err(Failure::new("timed_out", "timed out"));
         }
         if !finished.signal.is_empty() {
-            let message = format!("ended by {}", finished.signal);
+            let message = format!("terminated by {}", finished.signal);
             return Err(Failure::new("interrupted", message));
         }
-        let said = || finished.stdout.lines().chain(finished.stderr.lines());
-        if let Some(words) = said().find(|line| line.contains("Error: ")) {
-            let class = match words {
-                _ if words.contains("Connection refused") => "connection_refused",
-                _ if words.contains("bad hostname") => "host_unresolved",
-                _ if words.contains("Connection reset") || words.contains("server aborted") => {
+        let lines = || finished.stdout.lines().chain(finished.stderr.lines());
+        if let Some(message) = lines().find(|line| line.contains("Error: ")) {
+            let class = match message {
+                _ if message.contains("Connection refused") => "connection_refused",
+                _ if message.contains("bad hostname") => "host_unresolved",
+                _ if message.contains("Connection reset") || message.contains("server aborted") => {
                     "connection_lost"
                 }
                 _ => "malformed",
             };
-            return Err(Failure::new(class, words));
+            return Err(Failure::new(class, message));
         }
-        let line = said().find(|line| line.trim_start().starts_with("megabytes="));
+        let line = lines().find(|line| line.trim_start().starts_with("megabytes="));
         let Some(line) = line else {
-            let class = if said().next().is_none() {
+            let class = if lines().next().is_none() {
                 "empty"
             } else {
                 "malformed"
             };
-            return Err(Failure::new(class, "there is no line of results"));
+            return Err(Failure::new(class, "no result line in the output"));
         };
         let field = |name: &str| {
             let text = line
@@ -104,9 +104,9 @@ impl Tool for Nuttcp {
                 .find_map(|pair| pair.strip_prefix(name)?.strip_prefix('='))?;
             text.parse::<f64>()
                 .ok()
-                .filter(|n| n.is_finite() && *n >= 0.0)
+                .filter(|value| value.is_finite() && *value >= 0.0)
         };
-        // The last field tells a whole line from one that was cut.
+        // A line that lacks these fields or the later `rx_cpu` was truncated.
         let (Some(megabytes), Some(seconds), Some(rate)) = (
             field("megabytes"),
             field("real_seconds"),
@@ -159,16 +159,22 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_results() {
+    fn parses_result_line() {
         let readings = Nuttcp::parse(&output(LINE)).unwrap();
-        let value = |name: &str| readings.iter().find(|r| r.name == name).unwrap().value;
+        let value = |name: &str| {
+            readings
+                .iter()
+                .find(|reading| reading.name == name)
+                .unwrap()
+                .value
+        };
         assert_eq!(value("bandwidth_bits_per_second"), 12_356_515_900.0);
         assert_eq!(value("received_bytes"), 1_541_931_008.0);
         assert_eq!(value("retransmits"), 0.0);
     }
 
     #[test]
-    fn what_is_no_result_is_an_error() {
+    fn rejects_invalid_and_truncated_output() {
         for (text, class) in [
             ("", "empty"),
             ("hello\n", "malformed"),

@@ -11,18 +11,18 @@ import (
 	core "hot_pods/kperf_core_vocabulary"
 )
 
-// WantedGrants is empty: in a namespace of its own a benchmark needs none.
+// WantedGrants returns no grants: a benchmark needs none in its own namespace.
 func WantedGrants() []string { return nil }
 
-func Run(context benchmark.RunContext, text string) wit.Result[benchmark.Verdict, core.Failure] {
+func Run(context benchmark.RunContext, configJSON string) wit.Result[benchmark.Verdict, core.Failure] {
 	var config struct {
 		Objects       int
 		RatePerSecond float64
 	}
-	if err := json.Unmarshal([]byte(text), &config); err != nil {
+	if err := json.Unmarshal([]byte(configJSON), &config); err != nil {
 		return failed(core.Failure{Code: "invalid-config", Message: err.Error()})
 	}
-	// The id in its name makes the namespace the run's own. The host deletes it when the run is over.
+	// The run owns namespaces whose names contain its ID. The host deletes them when the run ends.
 	namespace := "hot-pods-" + context.RunId
 	if context.DryRun {
 		run.ReportFinding("info", "dry-run", fmt.Sprintf("would create %d ConfigMaps in %s", config.Objects, namespace))
@@ -45,24 +45,24 @@ func Run(context benchmark.RunContext, text string) wit.Result[benchmark.Verdict
 		}))
 	}
 
-	if made := cluster.CreateNamespace(namespace, nil); made.IsErr() {
-		return failed(made.Err())
+	if result := cluster.CreateNamespace(namespace, nil); result.IsErr() {
+		return failed(result.Err())
 	}
-	created := bulk("create", config.RatePerSecond, creations)
+	created := runBulk("create", config.RatePerSecond, creations)
 	if created.IsErr() {
 		return failed(created.Err())
 	}
-	deleted := bulk("delete", config.RatePerSecond, deletions)
+	deleted := runBulk("delete", config.RatePerSecond, deletions)
 	if deleted.IsErr() {
 		return failed(deleted.Err())
 	}
 	failures := created.Ok().Failed + deleted.Ok().Failed
-	return verdict(failures == 0, fmt.Sprintf("%d ConfigMaps were created and %d deleted, %d requests failed",
+	return verdict(failures == 0, fmt.Sprintf("ConfigMaps created: %d, deleted: %d, failed requests: %d",
 		created.Ok().Succeeded, deleted.Ok().Succeeded, failures))
 }
 
-// bulk does actions at a pace. The host measures them, and the report has them as a phase of this name.
-func bulk(name string, rate float64, actions []cluster.Action) wit.Result[cluster.BulkOutcome, core.Failure] {
+// runBulk runs actions at a fixed rate. The host measures them and reports them as a phase with this name.
+func runBulk(name string, rate float64, actions []cluster.Action) wit.Result[cluster.BulkOutcome, core.Failure] {
 	bulk := cluster.MakeBulk(cluster.BulkOptions{Name: name, RatePerSecond: rate})
 	if pushed := bulk.Push(actions); pushed.IsErr() {
 		return wit.Err[cluster.BulkOutcome](pushed.Err())
@@ -78,6 +78,6 @@ func verdict(passed bool, message string) wit.Result[benchmark.Verdict, core.Fai
 	return wit.Ok[benchmark.Verdict, core.Failure](benchmark.Verdict{Passed: passed, Message: message})
 }
 
-func failed(why core.Failure) wit.Result[benchmark.Verdict, core.Failure] {
-	return wit.Err[benchmark.Verdict](why)
+func failed(failure core.Failure) wit.Result[benchmark.Verdict, core.Failure] {
+	return wit.Err[benchmark.Verdict](failure)
 }

@@ -6,7 +6,7 @@ import (
 	"hot_pods/kperf_core_vocabulary"
 )
 
-// The host checks a configuration against this before Run, and its errors name the key.
+// The host validates the configuration against this schema before calling Run.
 //
 //go:embed schema.json
 var schema string
@@ -15,7 +15,7 @@ func Describe() kperf_core_vocabulary.PluginInfo {
 	return kperf_core_vocabulary.PluginInfo{
 		Name:         "hot-pods",
 		Version:      "0.1.0",
-		Summary:      "Creates ConfigMaps at a pace, and deletes them again.",
+		Summary:      "Creates ConfigMaps at a fixed rate, then deletes them.",
 		ConfigSchema: schema,
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"hot_pods/kperf_core_vocabulary"
 )
 
-// The host checks a configuration against this before Open, and its errors name the key.
+// The host validates the configuration against this schema before calling Open.
 //
 //go:embed schema.json
 var schema string

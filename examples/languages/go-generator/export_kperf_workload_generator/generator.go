@@ -11,9 +11,9 @@ import (
 	requests "hot_pods/kperf_workload_requests"
 )
 
-// Source makes the requests of one shard.
+// Source generates the requests of one shard.
 type Source struct {
-	// For the generated code.
+	// Required by the generated bindings.
 	pinner runtime.Pinner
 	handle int32
 
@@ -22,7 +22,7 @@ type Source struct {
 }
 
 func Open(context requests.OpenContext, config string) wit.Result[Opened, core.Failure] {
-	// All chance comes from the seed, so that a run can be repeated. Shards of one run have the same seed.
+	// Derive all randomness from the seed, so runs are reproducible. All shards get the same seed, so mix in the shard index.
 	source := &Source{random: rand.New(rand.NewPCG(context.Seed, uint64(context.Shard)))}
 	if err := json.Unmarshal([]byte(config), source); err != nil {
 		return wit.Err[Opened](core.Failure{Code: "invalid-config", Message: err.Error()})
@@ -54,5 +54,5 @@ func (s *Source) Next(limit uint32) wit.Result[requests.Batch, core.Failure] {
 	})
 }
 
-// OnDrop is called when the host needs the source no longer.
+// OnDrop is called when the host no longer needs the source.
 func (s *Source) OnDrop() {}

@@ -1,8 +1,8 @@
-//! Creates pods at a pace, and measures how long they take to run.
+//! Creates pods at a fixed rate and measures their startup latency.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// What to create.
+/// The pods to create.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -11,19 +11,19 @@ use kperf_sdk::benchmark::prelude::*;
 )]
 struct Config {
     /// Number of pods.
-    #[serde(default = "ten")]
+    #[serde(default = "default_pods")]
     #[schemars(range(min = 1))]
     pods: u64,
     /// Pods created per second.
-    #[serde(default = "five")]
+    #[serde(default = "default_rate_per_second")]
     rate_per_second: f64,
 }
 
-fn ten() -> u64 {
+fn default_pods() -> u64 {
     10
 }
 
-fn five() -> f64 {
+fn default_rate_per_second() -> f64 {
     5.0
 }
 
@@ -35,8 +35,8 @@ impl Benchmark for Plugin {
     fn run(context: RunContext, config: Config) -> Result<Verdict, Failure> {
         let namespace = context.name("pods");
         if context.dry_run {
-            let what = format!("would create {} pods in {namespace}", config.pods);
-            run::report_finding("info", "dry-run", &what);
+            let message = format!("would create {} pods in {namespace}", config.pods);
+            run::report_finding("info", "dry-run", &message);
             return Ok(Verdict::passed(""));
         }
         cluster::create_namespace(&namespace, &[])?;
@@ -60,7 +60,7 @@ impl Benchmark for Plugin {
         let startup = tracker.report_latency("startup", &[], "sent", "running", clock::RECEIVED)?;
         Ok(Verdict::passed_if(
             startup.count == config.pods,
-            format!("{} of {} pods ran", startup.count, config.pods),
+            format!("{} of {} pods started", startup.count, config.pods),
         ))
     }
 }

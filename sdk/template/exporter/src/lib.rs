@@ -1,9 +1,8 @@
-//! Writes one line per series, as spreadsheets read it: its name, successes, failures, and the 99th percentile of its
-//! response time.
+//! Writes one spreadsheet-compatible row per series: name, successes, failures and p99 response time.
 
 use kperf_sdk::exporter::prelude::*;
 
-/// The format of the lines.
+/// The output format.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -11,12 +10,12 @@ use kperf_sdk::exporter::prelude::*;
     deny_unknown_fields
 )]
 struct Config {
-    /// Text between two columns.
-    #[serde(default = "tab")]
+    /// Column separator.
+    #[serde(default = "default_separator")]
     separator: String,
 }
 
-fn tab() -> String {
+fn default_separator() -> String {
     "\t".to_owned()
 }
 
@@ -26,10 +25,10 @@ struct Plugin {
 }
 
 impl Plugin {
-    fn line(&self, series: &Series) -> String {
+    fn format_row(&self, series: &Series) -> String {
         let p99_ns = series.response_time.quantile_ns(0.99).unwrap_or(0);
         [
-            cell(&series.name),
+            quote_cell(&series.name),
             series.succeeded.to_string(),
             series.failed.to_string(),
             format!("{:.6}", p99_ns as f64 / 1e9),
@@ -38,12 +37,12 @@ impl Plugin {
     }
 }
 
-/// Puts a text in quotes. Texts come from plugins and servers, and a spreadsheet would compute those that begin like a
-/// formula.
-fn cell(text: &str) -> String {
+/// Quotes a cell and prevents CSV injection: text from plugins and servers is untrusted, and spreadsheets evaluate cells that
+/// look like formulas.
+fn quote_cell(text: &str) -> String {
     let is_formula = text.starts_with(['=', '+', '-', '@', '\t', '\r', '\n']);
-    let mark = if is_formula { "'" } else { "" };
-    format!("\"{mark}{}\"", text.replace('"', "\"\""))
+    let prefix = if is_formula { "'" } else { "" };
+    format!("\"{prefix}{}\"", text.replace('"', "\"\""))
 }
 
 impl Exporter for Plugin {
@@ -59,7 +58,7 @@ impl Exporter for Plugin {
     fn finish(self, report: Report) -> Result<(), Failure> {
         let mut output = Output::open(&self.sink)?;
         for series in &report.series {
-            write!(output, "{}\r\n", self.line(series))?;
+            write!(output, "{}\r\n", self.format_row(series))?;
         }
         output.finish()
     }

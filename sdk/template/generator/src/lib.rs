@@ -1,8 +1,8 @@
-//! Gets random objects of a key space: `<prefix>-0`, `<prefix>-1`, …
+//! Gets random objects from a key space: `<prefix>-0`, `<prefix>-1`, …
 
 use kperf_sdk::generator::prelude::*;
 
-/// Which objects to get.
+/// The objects to get.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -38,7 +38,7 @@ impl Generator for Plugin {
         templates: &mut Templates,
     ) -> Result<Self, Failure> {
         let collection = format!("/api/v1/namespaces/{}/configmaps", config.namespace);
-        // Requests for all objects share one series, so its name has a placeholder for the object.
+        // All objects share one series, so the series name uses a placeholder for the object name.
         let get = templates.add(Template::get(
             format!("GET {collection}/:name"),
             collection.clone(),
@@ -68,7 +68,7 @@ mod tests {
     use kperf_sdk::testing;
 
     #[test]
-    fn stays_in_its_key_space() {
+    fn keys_stay_within_key_space() {
         let opened = testing::open::<Plugin>(json!({"namespace": "a", "keySpaceSize": 2})).unwrap();
         let (requests, done) = opened.next(50).unwrap();
         assert_eq!((requests.len(), done), (50, false));

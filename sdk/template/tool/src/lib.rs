@@ -1,8 +1,8 @@
-//! Round trips by ICMP: how `ping` is run, and what its summary says.
+//! Measures ICMP round-trip time with `ping`.
 
 use kperf_sdk::tool::prelude::*;
 
-/// How to ping.
+/// Options for `ping`.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -11,11 +11,11 @@ use kperf_sdk::tool::prelude::*;
 )]
 struct Config {
     /// Packets to send.
-    #[serde(default = "ten")]
+    #[serde(default = "default_count")]
     count: u32,
 }
 
-fn ten() -> u32 {
+fn default_count() -> u32 {
     10
 }
 
@@ -39,11 +39,14 @@ impl Tool for Plugin {
     fn parse(finished: &Output) -> Result<Vec<Reading>, Failure> {
         let mut lines = finished.stdout.lines();
         let summary = lines.find(|line| line.starts_with("rtt "));
-        let summary = summary.ok_or_else(|| Failure::new("no_data", "there is no summary"))?;
+        let summary =
+            summary.ok_or_else(|| Failure::new("no_data", "no rtt summary in the output"))?;
         // `rtt min/avg/max/mdev = 0.028/0.031/0.035/0.003 ms`
-        let times = summary.split(['=', '/']).skip(4);
-        let times: Vec<f64> = times.filter_map(|text| text.trim().parse().ok()).collect();
-        match times.as_slice() {
+        let fields = summary.split(['=', '/']).skip(4);
+        let rtts_ms: Vec<f64> = fields
+            .filter_map(|field| field.trim().parse().ok())
+            .collect();
+        match rtts_ms.as_slice() {
             [_, mean_ms, ..] => Ok(vec![Reading::new(
                 "rtt_mean_seconds",
                 mean_ms / 1e3,
@@ -61,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_mean_is_read() {
+    fn parses_mean_rtt() {
         let finished = Output {
             arguments: Vec::new(),
             stdout: "rtt min/avg/max/mdev = 0.028/0.031/0.035/0.003 ms\n".to_owned(),
