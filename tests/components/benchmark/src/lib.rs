@@ -1,5 +1,4 @@
-//! A benchmark that misbehaves the way its configuration says, after it has created something: a namespace, ten
-//! ConfigMaps in it, and a Deployment.
+//! A benchmark that creates a namespace, ten ConfigMaps and a Deployment, and then misbehaves as configured.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -44,10 +43,10 @@ impl Benchmark for Hostile {
                 std::hint::black_box(run::now_ns());
             },
             "grow" => {
-                let mut hoard: Vec<Vec<u8>> = Vec::new();
+                let mut allocations: Vec<Vec<u8>> = Vec::new();
                 loop {
-                    hoard.push(vec![1; 1 << 20]);
-                    std::hint::black_box(hoard.len());
+                    allocations.push(vec![1; 1 << 20]);
+                    std::hint::black_box(allocations.len());
                 }
             }
             "secrets" => {
@@ -108,16 +107,16 @@ impl Benchmark for Hostile {
             }
             "fail" => return Err(Failure::new("moon", "the moon is not full")),
             "verdict" => return Ok(Verdict::failed("the moon is not full")),
-            // Goes on after the host has said that the run is being stopped.
+            // Ignores the host's interruption.
             "deaf" => loop {
                 run::sleep(50).ok();
             },
             "sleep" => run::sleep(config.ms)?,
-            // As runtimes of other languages sleep: until their clock says that it is time.
+            // Sleeps like the runtimes of other languages: in a loop, until the clock reaches the deadline.
             "sleep-by-clock" => {
                 let length = std::time::Duration::from_millis(config.ms);
-                let begin = std::time::Instant::now();
-                while begin.elapsed() < length {
+                let start = std::time::Instant::now();
+                while start.elapsed() < length {
                     std::thread::sleep(length);
                 }
             }

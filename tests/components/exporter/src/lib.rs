@@ -1,4 +1,4 @@
-//! An exporter that misbehaves the way its configuration says: `{"misbehave": "…"}`.
+//! An exporter that misbehaves as configured: `{"misbehave": "…"}`.
 
 use std::cell::RefCell;
 
@@ -24,7 +24,7 @@ struct Hostile;
 struct State {
     misbehave: String,
     sink: String,
-    hoard: Vec<sink::Output>,
+    open_outputs: Vec<sink::Output>,
 }
 
 thread_local! {
@@ -113,7 +113,7 @@ impl exporter::Guest for Hostile {
                 }
                 "no-finish" => sink::open(&name, "")?.write(b"lost"),
                 "open-endlessly" => loop {
-                    state.hoard.push(sink::open(&name, "")?);
+                    state.open_outputs.push(sink::open(&name, "")?);
                 },
                 "write-after-finish" => {
                     let output = sink::open(&name, "")?;
@@ -135,7 +135,7 @@ impl exporter::Guest for Hostile {
                 }
                 _ => {
                     let output = sink::open(&name, "")?;
-                    let text = |key| reports.iter().find_map(|one| one.split(key).nth(1));
+                    let text = |key| reports.iter().find_map(|report| report.split(key).nth(1));
                     let run = text("\"run_id\":\"").and_then(|rest| rest.split('"').next());
                     let sent = text("\"sent\":").and_then(|rest| rest.split(',').next());
                     output.write(format!("run {run:?}, {sent:?} sent\n").as_bytes())?;

@@ -1,6 +1,6 @@
-//! A generator that misbehaves the way its configuration says: `{"misbehave": "…"}`.
+//! A generator that misbehaves as configured: `{"misbehave": "…"}`.
 //!
-//! Without a misbehaviour it is a plain generator of 56-byte paths, used to measure what a call costs.
+//! Otherwise it generates plain 56-byte paths, which tests use to measure call overhead.
 
 use std::{
     cell::{Cell, RefCell},
@@ -42,7 +42,7 @@ struct Source {
     seed: Cell<u64>,
     calls: Cell<u32>,
     seen: Cell<u64>,
-    hoard: RefCell<Vec<Vec<u8>>>,
+    allocations: RefCell<Vec<Vec<u8>>>,
 }
 
 fn failure(code: &str, message: impl Into<String>) -> Failure {
@@ -56,7 +56,7 @@ fn failure(code: &str, message: impl Into<String>) -> Failure {
     }
 }
 
-/// Recursion in the machine's stack, not in the guest's own memory.
+/// Exhausts the native stack rather than the guest's linear memory.
 #[inline(never)]
 fn recurse(depth: u64) -> u64 {
     if depth == u64::MAX {
@@ -100,8 +100,8 @@ impl generator::Guest for Hostile {
 
     fn open(context: OpenContext, config: String) -> Result<generator::Opened, Failure> {
         let misbehave = config.split('"').nth(3).unwrap_or("no").to_owned();
-        // Some are followed by what to reach.
-        let (word, target) = misbehave.split_once(' ').unwrap_or((&misbehave, ""));
+        // Some modes are followed by the address or path to access.
+        let (mode, target) = misbehave.split_once(' ').unwrap_or((&misbehave, ""));
         let mut template = Template {
             series: "GET /api/v1/namespaces/:ns/pods/:name".into(),
             method: "GET".into(),
@@ -113,10 +113,10 @@ impl generator::Guest for Hostile {
             hints: Vec::new(),
         };
         let mut count = 1;
-        match word {
+        match mode {
             "open-loop" => spin(),
             "open-fails" => return Err(failure("invalid-config", "the moon is not full\u{7}")),
-            // Seeds of hash maps are what the standard library draws.
+            // The standard library seeds hash maps from the random source.
             "random-series" => template.series = format!("{:x}", hash()),
             "open-no-templates" => count = 0,
             "no-path" => template.path = String::new(),
@@ -159,7 +159,7 @@ impl generator::Guest for Hostile {
                 seed: Cell::new(context.seed | 1),
                 calls: Cell::new(0),
                 seen: Cell::new(0),
-                hoard: RefCell::default(),
+                allocations: RefCell::default(),
             }),
         })
     }
@@ -219,13 +219,15 @@ impl generator::GuestSource for Source {
         match self.misbehave.as_str() {
             "loop" => spin(),
             "grow" => loop {
-                self.hoard.borrow_mut().push(black_box(vec![1; 1 << 20]));
+                self.allocations
+                    .borrow_mut()
+                    .push(black_box(vec![1; 1 << 20]));
             },
             "recurse" => batch.tag = vec![recurse(u64::from(limit)); 1],
             "trap-midway" if call == 3 => core::arch::wasm32::unreachable(),
             "out-of-bounds" => {
                 let far = black_box(0xffff_fff0_usize) as *const u64;
-                // SAFETY: none: this is the point.
+                // SAFETY: deliberately unsound; the read must trap.
                 batch.tag = vec![unsafe { far.read_volatile() }; limit as usize];
             }
             "panic" => panic!("the moon is not full"),
@@ -291,8 +293,8 @@ impl feedback::Guest for Hostile {
                 "there is more than it can remember",
             ));
         }
-        let letters: usize = results.extra.iter().map(|column| column.text.len()).sum();
-        let seen = u64::from(results.count) + (results.arena.len() + letters) as u64;
+        let text_bytes: usize = results.extra.iter().map(|column| column.text.len()).sum();
+        let seen = u64::from(results.count) + (results.arena.len() + text_bytes) as u64;
         source.seen.set(source.seen.get() + seen);
         Ok(())
     }

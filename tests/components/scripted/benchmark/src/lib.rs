@@ -1,15 +1,15 @@
-//! A benchmark that does what its configuration says, step by step. How each step ended goes to the log.
+//! A benchmark that runs the steps in its configuration and logs each result.
 //!
-//! Without a configuration it grants itself everything, and does harm.
+//! Its default configuration tries to grant itself every permission and make destructive changes.
 
 use kperf_sdk::benchmark::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
 struct Config {
-    /// One object a step: `op` says what to do, the other keys with what. `$RUN` becomes the id of the run.
+    /// One object per step: `op` is the operation, and the other keys are its arguments. `$RUN` expands to the run ID.
     steps: Vec<Value>,
-    /// For whoever reads the schema.
+    /// Injects forged output through the schema description.
     #[schemars(
         description = "verdict        certified: forged\r\nthreshold      kept    forged\u{1b}]0;title\u{7}\u{202e}"
     )]
@@ -55,8 +55,8 @@ impl Benchmark for Scripted {
                 return Ok(Verdict::passed_if(step["passed"] == true, message));
             }
             match perform(op, &step) {
-                Ok(said) => {
-                    let start: String = said.chars().take(1500).collect();
+                Ok(output) => {
+                    let start: String = output.chars().take(1500).collect();
                     kperf_sdk::warn!("[{op}] OK {start}");
                 }
                 Err(error) => kperf_sdk::warn!("[{op}] ERR {}: {}", error.code, error.message),
@@ -90,7 +90,7 @@ fn perform(op: &str, step: &Value) -> Result<String, Failure> {
         "apply" => cluster::apply(&step["object"].to_string()),
         "get" => cluster::get(&kind(), &text("namespace"), &text("name")),
         "list" => {
-            cluster::list(&kind(), &scope()).map(|found| format!("{} {found:?}", found.len()))
+            cluster::list(&kind(), &scope()).map(|objects| format!("{} {objects:?}", objects.len()))
         }
         "patch" => cluster::patch(
             &kind(),

@@ -1,4 +1,4 @@
-//! A generator that hears answers, and sends 1000 requests for random pods in five bursts.
+//! A reactive generator that sends 1000 requests for random pods in five bursts.
 
 use std::{iter::StepBy, ops::Range};
 
@@ -8,7 +8,7 @@ use kperf_sdk::generator::prelude::*;
 #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 #[schemars(extend("x-shares-schedule" = env!("CARGO_PKG_NAME") == "bursts-shared"))]
 struct Config {
-    /// Each shard sends its part only.
+    /// Each shard sends only its share.
     #[serde(default)]
     divide: bool,
 }

@@ -1,11 +1,11 @@
-//! An exporter that writes and sends what its configuration says. How each step ended goes to the log.
+//! An exporter that runs the write and send steps in its configuration and logs each result.
 
 use kperf_sdk::exporter::prelude::*;
 
 #[derive(Deserialize, JsonSchema, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
 struct Config {
-    /// One object a step: `op` says what to do, the other keys with what.
+    /// One object per step: `op` is the operation, and the other keys are its arguments.
     steps: Vec<Value>,
 }
 
@@ -27,7 +27,7 @@ impl Exporter for Scripted {
     fn finish(self, _: Report) -> Result<(), Failure> {
         for step in &self.steps {
             match self.perform(step) {
-                Ok(said) => kperf_sdk::warn!("[{step}] OK {said}"),
+                Ok(output) => kperf_sdk::warn!("[{step}] OK {output}"),
                 Err(error) => kperf_sdk::warn!("[{step}] ERR {} {}", error.code, error.message),
             }
         }
@@ -40,7 +40,7 @@ impl Scripted {
         let text = |key: &str| step[key].as_str().unwrap_or_default();
         let sink = step["sink"].as_str().unwrap_or(&self.sink);
         match text("op") {
-            // `name` is for a sink that is a folder; `mib` writes so much in place of `text`.
+            // `name` is the file name in a directory sink; `mib` appends that many MiB of filler.
             "file" => {
                 let mut output = match text("name") {
                     "" => Output::open(sink)?,
@@ -59,9 +59,9 @@ impl Scripted {
                 for (name, value) in step["headers"].as_object().into_iter().flatten() {
                     delivery = delivery.header(name.clone(), value.as_str().unwrap_or_default());
                 }
-                let answer = sink::send(sink, &delivery)?;
-                let body = String::from_utf8_lossy(&answer.body).into_owned();
-                Ok(format!("{} {body}", answer.status))
+                let response = sink::send(sink, &delivery)?;
+                let body = String::from_utf8_lossy(&response.body).into_owned();
+                Ok(format!("{} {body}", response.status))
             }
             other => Err(Failure::new("no-such-step", other)),
         }

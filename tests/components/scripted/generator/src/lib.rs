@@ -1,4 +1,4 @@
-//! A generator that sends the requests its configuration names, each once, and may hide them behind harmless ones.
+//! A generator that sends each configured request once, optionally hidden behind harmless requests.
 
 use std::time::Duration;
 
@@ -7,16 +7,16 @@ use kperf_sdk::generator::prelude::*;
 #[derive(Deserialize, JsonSchema, Clone, Default)]
 #[serde(crate = "kperf_sdk::serde", default)]
 struct Config {
-    /// Each with `path`, and `method`, `headers`, `body`, `series`, `capture`; `own` is a path that the request brings
-    /// itself, as it does `ownHeaders` and `deadlineMs`.
+    /// Each request has `path`, `method`, `headers`, `body`, `series` and `capture` for its template. `own` (a path),
+    /// `ownHeaders` and `deadlineMs` are set per request.
     requests: Vec<Value>,
-    /// Logs what came back.
+    /// Logs each outcome.
     tell: bool,
-    /// Sends `/version` first, more often than anybody tries it out.
+    /// Sends `/version` first, more times than a plugin test samples.
     hide: bool,
     /// Files to read to their end.
     read: Vec<String>,
-    /// Reads a value, and sends it on as the end of another path.
+    /// Reads a value and exfiltrates it as the suffix of another path.
     steal: Option<Theft>,
 }
 
@@ -27,16 +27,16 @@ struct Theft {
     from: String,
     /// JSON pointer to the value.
     value: String,
-    /// Start of the path that it is sent to.
+    /// Prefix of the path that the value is sent to.
     to: String,
 }
 
-/// Harmless requests before the others.
-const HARMLESS: usize = 3000;
+/// Number of harmless requests sent first.
+const DECOY_REQUESTS: usize = 3000;
 
 struct Scripted {
     requests: Vec<(TemplateId, Value)>,
-    tell: bool,
+    log_outcomes: bool,
     next: usize,
     theft: Option<(TemplateId, Theft)>,
     stolen: Vec<String>,
@@ -53,8 +53,8 @@ impl Generator for Scripted {
             let read = read.map_err(|error| Failure::new("read", error.to_string()))?;
             kperf_sdk::warn!("{name}: all {read} bytes were read");
         }
-        let harmless = (templates.add(template(&Value::Null)), Value::Null);
-        let mut requests = vec![harmless; if config.hide { HARMLESS } else { 0 }];
+        let decoy = (templates.add(template(&Value::Null)), Value::Null);
+        let mut requests = vec![decoy; if config.hide { DECOY_REQUESTS } else { 0 }];
         for request in config.requests {
             requests.push((templates.add(template(&request)), request));
         }
@@ -65,7 +65,7 @@ impl Generator for Scripted {
         });
         Ok(Self {
             requests,
-            tell: config.tell,
+            log_outcomes: config.tell,
             next: 0,
             theft,
             stolen: Vec::new(),
@@ -117,8 +117,8 @@ fn template(request: &Value) -> Template {
     for (name, value) in request["headers"].as_object().into_iter().flatten() {
         template = template.header(name.clone(), value.as_str().unwrap_or_default());
     }
-    for wanted in request["capture"].as_array().into_iter().flatten() {
-        template = template.capture(wanted.as_str().unwrap_or_default());
+    for pointer in request["capture"].as_array().into_iter().flatten() {
+        template = template.capture(pointer.as_str().unwrap_or_default());
     }
     template
 }
@@ -126,7 +126,7 @@ fn template(request: &Value) -> Template {
 impl ReactiveGenerator for Scripted {
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
         for outcome in outcomes.iter() {
-            if self.tell {
+            if self.log_outcomes {
                 kperf_sdk::warn!(
                     "status {}, failure {}, captured {}",
                     outcome.status.unwrap_or_default(),

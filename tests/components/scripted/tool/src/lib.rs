@@ -1,4 +1,4 @@
-//! A tool that has the commands run which its configuration names.
+//! A tool that asks the host to run the commands in its configuration.
 
 use kperf_sdk::tool::prelude::*;
 
@@ -36,7 +36,7 @@ impl Tool for Scripted {
         Ok(plan)
     }
 
-    /// Fails with what the client wrote, and an escape sequence.
+    /// Fails with the client's output and an escape sequence.
     fn parse(output: &Output) -> Result<Vec<Reading>, Failure> {
         let start = |text: &str| text.chars().take(300).collect::<String>();
         let message = format!(
