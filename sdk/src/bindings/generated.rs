@@ -6,21 +6,20 @@
 #[allow(dead_code, clippy::all)]
 pub mod kperf {
   pub mod benchmark {
-    /// What a benchmark may do to a cluster. Every call is checked against the grants of the run first.
+    /// Cluster access for benchmarks. The host checks every call against the run's grants.
     ///
-    /// Without grants a benchmark can create namespaces whose names contain the id of the run, which the run then
-    /// owns, and do in them what does not reach out of them: everything with Kubernetes' own kinds but reading `secrets`,
-    /// `serviceaccounts/token`, RBAC objects, Ingresses, and `exec`, `attach`, `portforward` and `proxy`. A call outside fails
-    /// with the code `denied` and names the missing grant. Benchmarks that come with the host may choose any name and kind.
+    /// Without grants, a benchmark can create namespaces whose names contain the run ID. The run owns these namespaces, and the
+    /// benchmark can perform any operation in them on built-in Kubernetes kinds, except for those that reach outside the namespace:
+    /// reading `secrets`; `serviceaccounts/token`; RBAC objects; Ingresses; and `exec`, `attach`, `portforward` and `proxy`. Any
+    /// other call fails with `denied` and names the missing grant. Built-in benchmarks may use any name and kind.
     ///
-    /// Objects are JSON texts. Everything created carries the label `kperf-host.io/run`, merged into its
-    /// own labels, and is deleted by the host when the run is over, however it ends. What is not the run's
-    /// keeps its labels below `kperf-host.io` and `kperf.io`: a change of them is `denied`, whatever is granted.
+    /// Objects are passed as JSON strings. The host adds the label `kperf-host.io/run` to every object created, and deletes these
+    /// objects when the run ends, whatever its result. On objects that the run does not own, changing labels under `kperf-host.io` or
+    /// `kperf.io` is `denied` regardless of grants.
     ///
-    /// Failure codes of all calls: `denied` (by the grants), `forbidden` (by the server), `unauthorized`,
-    /// `not-found`, `already-exists`, `conflict`, `invalid`, `no-such-kind`, `throttled`, `timeout`,
-    /// `unreachable`, `failed` (any other answer), `too-large`, `closed` (a resource was finished), `interrupted` (the run is being
-    /// stopped; return soon).
+    /// Failure codes of all calls: `denied` (by the grants), `forbidden` (by the server), `unauthorized`, `not-found`,
+    /// `already-exists`, `conflict`, `invalid`, `no-such-kind`, `throttled`, `timeout`, `unreachable`, `failed` (any other error
+    /// response), `too-large`, `closed` (the resource is already finished), `interrupted` (the run is stopping; return promptly).
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod cluster {
       #[used]
@@ -31,12 +30,12 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A kind as manifests spell it.
+      /// An API version and kind, as written in manifests.
       #[derive(Clone, PartialEq)]
       pub struct Kind {
         /// For example `apps/v1`.
         pub api_version: _rt::String,
-        /// For example `Deployment`; its plural `deployments` means the same.
+        /// For example `Deployment`. The plural `deployments` is equivalent.
         pub kind: _rt::String,
       }
       impl ::core::fmt::Debug for Kind {
@@ -44,10 +43,10 @@ pub mod kperf {
           f.debug_struct("Kind").field("api-version", &self.api_version).field("kind", &self.kind).finish()
         }
       }
-      /// Which objects of a kind.
+      /// Selects objects of a kind.
       #[derive(Clone, PartialEq)]
       pub struct Scope {
-        /// Empty = every namespace, and what has none.
+        /// Empty = all namespaces, and cluster-scoped objects.
         pub namespace: _rt::String,
         /// As kubectl's `--selector`; empty = all.
         pub label_selector: _rt::String,
@@ -59,25 +58,24 @@ pub mod kperf {
           f.debug_struct("Scope").field("namespace", &self.namespace).field("label-selector", &self.label_selector).field("field-selector", &self.field_selector).finish()
         }
       }
-      /// One request about one object.
+      /// A request for a single object.
       #[derive(Clone, PartialEq)]
       pub struct Operation {
-        /// `create`, `apply`, `update` (the whole object anew), `patch`, `delete` or `get`.
+        /// `create`, `apply`, `update` (replaces the whole object), `patch`, `delete` or `get`.
         pub verb: _rt::String,
         /// Kind of the object. `create`, `apply` and `update` read kind, namespace and name from the manifest, and need these three
         /// fields only with a subresource.
         pub of: Kind,
-        /// Namespace of the object; empty for kinds without one.
+        /// Namespace of the object; empty for cluster-scoped kinds.
         pub namespace: _rt::String,
         /// Name of the object.
         pub name: _rt::String,
-        /// What has an address of its own below the object, such as `eviction`, `scale` or `status`; empty = the object.
-        /// Of `create`, `update` and `patch`.
+        /// For `create`, `update` and `patch`: a subresource such as `eviction`, `scale` or `status`; empty = the object itself.
         pub subresource: _rt::String,
-        /// Of `patch`: `merge`, `json` or `strategic`.
+        /// For `patch`: `merge`, `json` or `strategic`.
         pub patch_type: _rt::String,
-        /// The manifest or the patch. Of `delete` empty, or JSON with `gracePeriodSeconds` and `propagationPolicy`
-        /// (`Background`, which is the default, or `Foreground`), as the API's DeleteOptions have them.
+        /// The manifest or patch. For `delete`: empty, or DeleteOptions as JSON, with `gracePeriodSeconds` and `propagationPolicy`
+        /// (`Background`, the default, or `Foreground`).
         pub body: _rt::String,
       }
       impl ::core::fmt::Debug for Operation {
@@ -85,12 +83,12 @@ pub mod kperf {
           f.debug_struct("Operation").field("verb", &self.verb).field("of", &self.of).field("namespace", &self.namespace).field("name", &self.name).field("subresource", &self.subresource).field("patch-type", &self.patch_type).field("body", &self.body).finish()
         }
       }
-      /// Operations that are done one after the other, as one unit of the pace.
+      /// Operations that run sequentially and count as one unit for rate limiting.
       #[derive(Clone, PartialEq)]
       pub struct Action {
-        /// Intended time, in nanoseconds from the first `push`; ascending. Only looked at when the bulk is `scheduled`.
+        /// Scheduled time, in nanoseconds since the first `push`; ascending. Ignored unless the bulk is `scheduled`.
         pub at_ns: u64,
-        /// The requests of the action, in their order.
+        /// The action's requests, in order.
         pub operations: _rt::Vec::<Operation>,
       }
       impl ::core::fmt::Debug for Action {
@@ -98,20 +96,20 @@ pub mod kperf {
           f.debug_struct("Action").field("at-ns", &self.at_ns).field("operations", &self.operations).finish()
         }
       }
-      /// How a bulk runs.
+      /// Options for a bulk operation.
       #[derive(Clone, PartialEq)]
       pub struct BulkOptions {
         /// Name of its phase in the report.
         pub name: _rt::String,
-        /// Actions per second, each at a time computed from its number; 0 = as fast as `in_flight` lets.
+        /// Actions per second, on a fixed schedule; 0 = as fast as `in_flight` allows.
         pub rate_per_second: f64,
-        /// Actions that may be due at once at the start; 0 is taken as 1.
+        /// Number of actions that may start immediately; 0 is treated as 1.
         pub burst: u32,
-        /// True if actions bring their times themselves; `rate_per_second` and `burst` are then not looked at.
+        /// True if each action sets its own `at_ns`. `rate_per_second` and `burst` are then ignored.
         pub scheduled: bool,
-        /// Most actions at once; 0 = 100 when there is a pace, else 10.
+        /// Maximum number of concurrent actions; 0 = 100 if the bulk is paced, otherwise 10.
         pub in_flight: u32,
-        /// True if the first operation that fails for good ends the bulk.
+        /// True to stop at the first operation that fails permanently.
         pub stop_on_failure: bool,
       }
       impl ::core::fmt::Debug for BulkOptions {
@@ -119,25 +117,25 @@ pub mod kperf {
           f.debug_struct("BulkOptions").field("name", &self.name).field("rate-per-second", &self.rate_per_second).field("burst", &self.burst).field("scheduled", &self.scheduled).field("in-flight", &self.in_flight).field("stop-on-failure", &self.stop_on_failure).finish()
         }
       }
-      /// What became of a bulk. Its latencies are in the report, as a phase.
+      /// The result of a bulk operation. Its latencies appear in the report as a phase.
       #[derive(Clone, PartialEq)]
       pub struct BulkOutcome {
         /// Actions that were pushed.
         pub actions: u64,
         /// Operations that succeeded.
         pub succeeded: u64,
-        /// Operations that failed for good, after any retries.
+        /// Operations that failed permanently, after any retries.
         pub failed: u64,
-        /// Failures by class: the key `http/409` with the value `3`. `already-exists` is no class of its own: it counts those
-        /// of `http/409` whose object exists.
+        /// Failure counts by class, for example the key `http/409` with the value `3`. `already-exists` is not a separate class: it
+        /// counts the subset of `http/409` where the object already exists.
         pub errors: _rt::Vec::<Label>,
         /// Messages of the first failures.
         pub messages: _rt::Vec::<_rt::String>,
-        /// From the first intended time to the last answer.
+        /// Time from the first scheduled action to the last response.
         pub length_ns: u64,
-        /// Operations answered per second over that time.
+        /// Responses per second over that time.
         pub achieved_rate: f64,
-        /// Actions that started later than intended because `in_flight` was used up.
+        /// Actions that started late because the `in_flight` limit was reached.
         pub late: u64,
       }
       impl ::core::fmt::Debug for BulkOutcome {
@@ -145,8 +143,8 @@ pub mod kperf {
           f.debug_struct("BulkOutcome").field("actions", &self.actions).field("succeeded", &self.succeeded).field("failed", &self.failed).field("errors", &self.errors).field("messages", &self.messages).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("late", &self.late).finish()
         }
       }
-      /// Many changes at a pace. The host paces, sends and measures them. It retries 429, and transient errors such as 5xx or a
-      /// ResourceQuota conflict, unless a retry could apply a change twice.
+      /// A bulk operation: many changes at a controlled rate. The host paces, sends and measures the requests. It retries 429 and
+      /// transient errors, such as 5xx or a ResourceQuota conflict, unless a retry could apply a change twice.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -192,9 +190,9 @@ pub mod kperf {
         }
       }
       
-      /// A webhook that this machine answers, to find out what a slow one does: it allows every change, and converts custom
-      /// resources by writing the wanted version into them. Answers go on until the objects of the run are deleted, also if the
-      /// resource is dropped. Since 0.1.1.
+      /// A webhook served by the host, for measuring the impact of a slow webhook. It admits every request, and converts custom
+      /// resources by setting the requested version. It keeps serving until the run's objects are deleted, even if this resource is
+      /// dropped. Since 0.1.1.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -240,13 +238,13 @@ pub mod kperf {
         }
       }
       
-      /// When a call is made. Since 0.1.2.
+      /// The schedule of a call. Since 0.1.2.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct CallTimes {
-        /// From now to the first time.
+        /// Delay before the first request.
         pub after_ms: u64,
-        /// From the beginning of one time to that of the next, at least 100; 0 = only once.
+        /// Interval between the starts of consecutive requests, at least 100; 0 = send only once.
         pub every_ms: u64,
       }
       impl ::core::fmt::Debug for CallTimes {
@@ -254,14 +252,14 @@ pub mod kperf {
           f.debug_struct("CallTimes").field("after-ms", &self.after_ms).field("every-ms", &self.every_ms).finish()
         }
       }
-      /// What a call brought. Since 0.1.2.
+      /// The response to a call. Since 0.1.2.
       #[derive(Clone, PartialEq)]
       pub struct Reply {
         /// When the request was sent, in nanoseconds from the start of the run.
         pub begin_ns: u64,
-        /// When its answer was whole.
+        /// When the response was complete, on the same clock.
         pub end_ns: u64,
-        /// At most 8 MiB; of `/metrics` 64 MiB.
+        /// At most 8 MiB, or 64 MiB for `/metrics`.
         pub body: _rt::Vec::<u8>,
       }
       impl ::core::fmt::Debug for Reply {
@@ -269,9 +267,9 @@ pub mod kperf {
           f.debug_struct("Reply").field("begin-ns", &self.begin_ns).field("end-ns", &self.end_ns).field("body", &self.body).finish()
         }
       }
-      /// A request whose answer is no object. The host sends it while the benchmark goes on, without retries, and keeps the
-      /// replies; 64 are under way at most. Dropping it ends it. Failure code besides those above: `too-many` (20 000 may be
-      /// open). Since 0.1.2.
+      /// A request whose response is not a Kubernetes object. The host sends it in the background, without retries, and buffers the
+      /// replies. At most 64 requests are in flight. Dropping a call cancels it. Additional failure code: `too-many` (at most 20,000
+      /// may be open). Since 0.1.2.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -318,9 +316,9 @@ pub mod kperf {
       }
       
       #[allow(unused_unsafe, clippy::all)]
-      /// Creates a namespace that the run then owns; fails with `already-exists` if it is not the run's,
-      /// and with `conflict` while it is being deleted. Its Pod Security level is `baseline`, or `restricted` if
-      /// the labels ask for it; any other label needs the grant `create:namespaces/privileged`.
+      /// Creates a namespace owned by the run. Fails with `already-exists` if the namespace exists and the run does not own it, and
+      /// with `conflict` while it is terminating. Its Pod Security level is `baseline`, or `restricted` if the labels request it. Any
+      /// other label requires the grant `create:namespaces/privileged`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -426,8 +424,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Deletes a namespace that the run owns, and returns before it is gone. It is then no longer the run's:
-      /// what is left in it needs grants.
+      /// Deletes a namespace owned by the run, without waiting for it to terminate. The run no longer owns the namespace, so access
+      /// to its remaining objects requires grants.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -513,7 +511,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Waits until the namespaces are gone. Failure codes: `timeout`, which says what holds on.
+      /// Waits until the namespaces no longer exist. Failure code: `timeout`, whose message names what blocks the deletion.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -612,7 +610,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Creates an object; gives it back as stored.
+      /// Creates an object and returns the stored object.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -710,7 +708,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Server-side apply, with force; gives it back as stored.
+      /// Applies an object with forced server-side apply and returns the stored object.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -808,7 +806,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// An object as stored. `namespace` is empty for kinds without one.
+      /// Gets an object. `namespace` is empty for cluster-scoped kinds.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -915,8 +913,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Objects as stored, all pages, at most 10 000 and 16 MiB: fails with `too-large` beyond.
-      /// To follow many objects, use a tracker.
+      /// Lists objects, following pagination. Fails with `too-large` above 10,000 objects or 16 MiB. To follow many objects, use a
+      /// tracker.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -1039,7 +1037,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Changes an object. `patch_type` is `merge`, `json` or `strategic`; `subresource` may be empty.
+      /// Patches an object. `patch_type` is `merge`, `json` or `strategic`; `subresource` may be empty.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -1153,7 +1151,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Deletes an object in the background. An object that is gone already is a success.
+      /// Deletes an object in the background. Succeeds if the object does not exist.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -1249,7 +1247,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Deletes every object of a kind that the run created within the scope, and returns before they are gone.
+      /// Deletes all objects of a kind that the run created within the scope, without waiting for them to terminate.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -1350,7 +1348,7 @@ pub mod kperf {
       }
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
-        /// Makes an empty bulk. If the options are invalid, the first call of `push` or `finish` fails.
+        /// Creates an empty bulk operation. If the options are invalid, the first call to `push` or `finish` fails.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1382,7 +1380,7 @@ pub mod kperf {
       }
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
-        /// Hands over actions; waits while a thousand of them have not been started.
+        /// Queues actions. Blocks while 1,000 actions are waiting to start.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1539,8 +1537,8 @@ pub mod kperf {
       }
       impl Bulk {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits until every action is done. Fails only when the bulk could not go on: `denied`, `interrupted`,
-        /// or with `stop_on_failure` what failed. Must be called; a bulk that is dropped is cancelled.
+        /// Waits for all actions to complete. Fails only if the bulk was aborted: with `denied`, `interrupted`, or, with
+        /// `stop_on_failure`, the failed operation's error. Dropping a bulk without calling `finish` cancels it.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1688,10 +1686,10 @@ pub mod kperf {
       }
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
-        /// `address` is the host name or IP address by which API servers reach this machine, with or without a port; empty = the
-        /// address from which this machine reaches them. Needs the grant
-        /// `create:validatingwebhookconfigurations.admissionregistration.k8s.io`. Failure codes besides those above: `too-many`
-        /// (16 may be open).
+        /// Starts the webhook. `address` is the host name or IP address, with an optional port, at which API servers reach this
+        /// machine; empty = the local address used to connect to them. Requires the grant
+        /// `create:validatingwebhookconfigurations.admissionregistration.k8s.io`. Additional failure code: `too-many` (at most 16 may
+        /// be open).
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1783,7 +1781,7 @@ pub mod kperf {
       }
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
-        /// The `clientConfig` for a webhook configuration or a definition of custom resources: JSON with `url` and `caBundle`.
+        /// Returns the `clientConfig` for a webhook configuration or a CRD: JSON with `url` and `caBundle`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1837,7 +1835,7 @@ pub mod kperf {
       }
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
-        /// How long each answer takes from now on; no time unless told.
+        /// Sets the delay of subsequent responses. The default is no delay.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1867,7 +1865,7 @@ pub mod kperf {
       }
       impl Webhook {
         #[allow(unused_unsafe, clippy::all)]
-        /// How often API servers have called the webhook until now.
+        /// Returns the number of calls received from API servers so far.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1897,8 +1895,8 @@ pub mod kperf {
       }
       impl Call {
         #[allow(unused_unsafe, clippy::all)]
-        /// Reads a path of the API server, such as `/api/v1/nodes/NAME/proxy/stats/summary`, which needs the grant
-        /// `get:nodes/proxy`. Of the paths that no grant names, benchmarks that come with the host may read `/metrics`.
+        /// Gets an API server path, such as `/api/v1/nodes/NAME/proxy/stats/summary`, which requires the grant `get:nodes/proxy`. Of
+        /// the paths that no grant covers, built-in benchmarks may read `/metrics`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -1992,8 +1990,8 @@ pub mod kperf {
       }
       impl Call {
         #[allow(unused_unsafe, clippy::all)]
-        /// Runs a command in a container, without input and for ten minutes at most. The reply has its standard output; an exit
-        /// code other than 0 is `failed`. Needs the grant `create:pods/exec`, in the run's own namespaces too.
+        /// Runs a command in a container, without standard input and for at most ten minutes. The reply holds its standard output; a
+        /// non-zero exit code fails with `failed`. Requires the grant `create:pods/exec`, even in the run's own namespaces.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2106,7 +2104,7 @@ pub mod kperf {
       }
       impl Call {
         #[allow(unused_unsafe, clippy::all)]
-        /// Takes the oldest reply, or why that request failed. None if there is nothing within the time.
+        /// Removes and returns the oldest reply, or that request's failure. Returns none on timeout.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2216,7 +2214,7 @@ pub mod kperf {
 
     }
 
-    /// Follows many objects through milestones with one watch. The host stamps every transition at receipt.
+    /// Tracks many objects through milestones with a single watch. The host timestamps each transition when it receives the event.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod tracking {
       #[used]
@@ -2232,11 +2230,11 @@ pub mod kperf {
       /// A condition on a field of an object.
       #[derive(Clone, PartialEq)]
       pub struct Check {
-        /// A JSON pointer (RFC 6901), extended by steps `[key=value]` that pick an element of a list:
+        /// A JSON pointer (RFC 6901), extended with `[key=value]` segments that select a list element:
         /// `/status/conditions/[type=Ready]/status`.
         pub path: _rt::String,
-        /// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers),
-        /// `equals-field`, `at-least-field` (value is a path; a number that is absent on the left is 0).
+        /// `exists`, `absent`, `equals`, `not-equals`, `one-of` (value is a list), `at-least`, `at-most` (numbers), `equals-field`,
+        /// `at-least-field` (value is a path; a missing number at `path` counts as 0).
         pub op: _rt::String,
         /// JSON; empty for `exists` and `absent`.
         pub value: _rt::String,
@@ -2246,17 +2244,17 @@ pub mod kperf {
           f.debug_struct("Check").field("path", &self.path).field("op", &self.op).field("value", &self.value).finish()
         }
       }
-      /// A point in the life of an object, reached once. The words `gone`, `present`, `sent` and `answered` are the host's
-      /// own: see `tracker`.
+      /// A point in an object's lifecycle, reached at most once. The names `gone`, `present`, `sent` and `answered` are reserved: see
+      /// `tracker`.
       #[derive(Clone, PartialEq)]
       pub struct Milestone {
-        /// The name by which `wait`, `report_latency` and the report know the milestone.
+        /// Identifies the milestone in `wait`, `report_latency` and the report.
         pub name: _rt::String,
-        /// All must hold; none = as soon as the object is seen.
+        /// Conditions that must all hold; empty = reached as soon as the object is seen.
         pub checks: _rt::Vec::<Check>,
-        /// Reached by the deletion of the object, whatever the checks.
+        /// True if deleting the object reaches the milestone, regardless of the checks.
         pub on_deletion: bool,
-        /// Where the object itself says when, as RFC 3339: `/metadata/creationTimestamp`; empty = nowhere.
+        /// Path of the object's own RFC 3339 timestamp for this milestone, such as `/metadata/creationTimestamp`; empty = none.
         pub api_time: _rt::String,
       }
       impl ::core::fmt::Debug for Milestone {
@@ -2264,16 +2262,16 @@ pub mod kperf {
           f.debug_struct("Milestone").field("name", &self.name).field("checks", &self.checks).field("on-deletion", &self.on_deletion).field("api-time", &self.api_time).finish()
         }
       }
-      /// What to track.
+      /// Options for a tracker.
       #[derive(Clone, PartialEq)]
       pub struct TrackerOptions {
-        /// Names it in the report and in progress.
+        /// Name of the tracker in the report and in progress output.
         pub name: _rt::String,
         /// The kind of objects to watch.
         pub of: Kind,
         /// Namespace and selectors of the watch.
         pub within: Scope,
-        /// 1 to 32, in the order they are shown.
+        /// 1 to 32 milestones, in display order.
         pub milestones: _rt::Vec::<Milestone>,
         /// Paths whose latest value is kept for each object.
         pub capture: _rt::Vec::<_rt::String>,
@@ -2283,7 +2281,7 @@ pub mod kperf {
           f.debug_struct("TrackerOptions").field("name", &self.name).field("of", &self.of).field("within", &self.within).field("milestones", &self.milestones).field("capture", &self.capture).finish()
         }
       }
-      /// How many objects reached a milestone.
+      /// The number of objects that reached a milestone.
       #[derive(Clone, PartialEq)]
       pub struct MilestoneCount {
         /// Name of the milestone.
@@ -2296,20 +2294,20 @@ pub mod kperf {
           f.debug_struct("MilestoneCount").field("name", &self.name).field("reached", &self.reached).finish()
         }
       }
-      /// What a tracker has seen until now.
+      /// A tracker's current counters.
       #[derive(Clone, PartialEq)]
       pub struct TrackerCounts {
-        /// Objects ever seen.
+        /// Total number of objects seen.
         pub seen: u64,
         /// Objects that exist now.
         pub present: u64,
-        /// A count for each milestone, in their order.
+        /// One count per milestone, in order.
         pub milestones: _rt::Vec::<MilestoneCount>,
         /// Watch events received.
         pub events: u64,
-        /// How often the watch was begun anew after a break.
+        /// Number of times the watch was re-established.
         pub reconnects: u64,
-        /// How often all objects were listed again.
+        /// Number of times all objects were listed again.
         pub relists: u64,
       }
       impl ::core::fmt::Debug for TrackerCounts {
@@ -2317,16 +2315,16 @@ pub mod kperf {
           f.debug_struct("TrackerCounts").field("seen", &self.seen).field("present", &self.present).field("milestones", &self.milestones).field("events", &self.events).field("reconnects", &self.reconnects).field("relists", &self.relists).finish()
         }
       }
-      /// When an object reached a milestone. Both are 0 when it never did.
+      /// The time at which an object reached a milestone. Both timestamps are 0 if it never did.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Stamp {
         /// Receive time, in nanoseconds from the start of the run.
         pub received_ns: u64,
-        /// The object's own time, in microseconds since 1970; 0 = it names none.
+        /// The object's own timestamp, in microseconds since the Unix epoch; 0 = none.
         pub api_unix_us: u64,
-        /// False when `received_ns` is only the time of learning about it: it was so before the tracker began, or
-        /// happened while the watch was away. Latencies by the clock `received` leave such stamps out.
+        /// False if `received_ns` is only an upper bound, because the transition happened before the tracker started or while the
+        /// watch was disconnected. Latencies on the `received` clock exclude inexact timestamps.
         pub exact: bool,
       }
       impl ::core::fmt::Debug for Stamp {
@@ -2334,23 +2332,23 @@ pub mod kperf {
           f.debug_struct("Stamp").field("received-ns", &self.received_ns).field("api-unix-us", &self.api_unix_us).field("exact", &self.exact).finish()
         }
       }
-      /// One object that a tracker has seen.
+      /// An object that a tracker has seen.
       #[derive(Clone, PartialEq)]
       pub struct Tracked {
-        /// Empty for kinds without one.
+        /// Empty for cluster-scoped kinds.
         pub namespace: _rt::String,
         /// Name of the object.
         pub name: _rt::String,
-        /// Tells the object from an earlier one of the same name.
+        /// Distinguishes the object from an earlier object with the same name.
         pub uid: _rt::String,
         /// When the request that created the object was sent, in nanoseconds from the start of the run; 0 = not created by a
         /// bulk of this run.
         pub sent_ns: u64,
-        /// When that request was answered, by the same clock.
+        /// When the response to that request arrived, on the same clock.
         pub answered_ns: u64,
-        /// A stamp for each milestone, in their order.
+        /// One timestamp per milestone, in order.
         pub stamps: _rt::Vec::<Stamp>,
-        /// The latest value for each path of `capture`, in their order, as JSON; empty = none.
+        /// The latest value of each `capture` path, in order, as JSON; empty = none.
         pub captures: _rt::Vec::<_rt::String>,
       }
       impl ::core::fmt::Debug for Tracked {
@@ -2358,7 +2356,7 @@ pub mod kperf {
           f.debug_struct("Tracked").field("namespace", &self.namespace).field("name", &self.name).field("uid", &self.uid).field("sent-ns", &self.sent_ns).field("answered-ns", &self.answered_ns).field("stamps", &self.stamps).field("captures", &self.captures).finish()
         }
       }
-      /// One watch, kept alive through expiry, broken connections and restarts of the server.
+      /// A watch that recovers from expiry, broken connections and server restarts.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -2404,15 +2402,15 @@ pub mod kperf {
         }
       }
       
-      /// A distribution of times, in nanoseconds.
+      /// Summary of a latency distribution, in nanoseconds.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Latency {
         /// Objects that reached both milestones.
         pub count: u64,
-        /// Objects that lack one of the two.
+        /// Objects that lack either milestone.
         pub missing: u64,
-        /// The shortest time.
+        /// The minimum.
         pub min_ns: u64,
         /// The median.
         pub p50_ns: u64,
@@ -2422,7 +2420,7 @@ pub mod kperf {
         pub p95_ns: u64,
         /// The 99th percentile.
         pub p99_ns: u64,
-        /// The longest time.
+        /// The maximum.
         pub max_ns: u64,
         /// The arithmetic mean.
         pub mean_ns: f64,
@@ -2434,7 +2432,7 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Begins to watch; returns when the initial list has been seen. Needs `list` and `watch`.
+        /// Starts the watch and returns after the initial list. Requires `list` and `watch`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2610,7 +2608,7 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// How many objects were seen until now, and how many reached each milestone.
+        /// Returns the number of objects seen so far and the number that reached each milestone.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2680,8 +2678,8 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits until at least `count` objects reached the milestone. The failure `timeout` says how many did.
-        /// The milestone `gone` counts what was deleted, `present` waits for at most `count` to be there.
+        /// Waits until at least `count` objects have reached the milestone. A `timeout` failure reports how many did. The milestone
+        /// `gone` counts deleted objects; `present` waits until at most `count` objects exist.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2770,7 +2768,7 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// At most 1000 objects from `offset`, in the order they were first seen; an empty list ends it.
+        /// Returns up to 1,000 objects starting at `offset`, in the order first seen. An empty list marks the end.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -2889,9 +2887,9 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Puts the times between two milestones into the report as the distribution `name`, over the objects that
-        /// reached both; returns what it put. `from` and `to` are milestones, or `sent` and `answered` for `from`.
-        /// `clock` is `received` or `api`. A negative difference counts as 0, one from `sent` as missing.
+        /// Adds the latency between two milestones to the report as the distribution `name`, and returns its summary. Only objects
+        /// that reached both milestones count. `from` and `to` are milestones; `from` may also be `sent` or `answered`. `clock` is
+        /// `received` or `api`. A negative latency counts as 0, or as missing if `from` is `sent`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3030,7 +3028,7 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Puts every object with its stamps into the report.
+        /// Adds every object and its timestamps to the report.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3058,7 +3056,7 @@ pub mod kperf {
       }
       impl Tracker {
         #[allow(unused_unsafe, clippy::all)]
-        /// Ends the watch; what was seen stays readable.
+        /// Stops the watch. The recorded data remains readable.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3087,9 +3085,9 @@ pub mod kperf {
 
     }
 
-    /// Load phases, in the foreground and in the background, through the load engine. Each request is checked against
-    /// the grants as a call of `cluster` is; one that is refused ends the phase as `failed`, with the missing grant.
-    /// Objects that a load writes get no label of the run, so POST, PUT and PATCH are for the run's own namespaces only, whatever is granted.
+    /// Runs load phases on the load engine, in the foreground or background. Each request is checked against the grants, like a
+    /// `cluster` call. A denied request ends the phase as `failed` and names the missing grant. Objects written by a load do not get
+    /// the run label, so POST, PUT and PATCH are limited to the run's own namespaces regardless of grants.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod load {
       #[used]
@@ -3099,7 +3097,7 @@ pub mod kperf {
       
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
-      /// What a phase came to; the whole of it is in the report.
+      /// Summary of a phase. The report has the full results.
       #[derive(Clone, PartialEq)]
       pub struct Outcome {
         /// Requests that were sent.
@@ -3112,13 +3110,13 @@ pub mod kperf {
         pub length_ns: u64,
         /// Requests per second over that time.
         pub achieved_rate: f64,
-        /// Median of the response times, which run from the moment a request was due.
+        /// Median response time, measured from each request's scheduled send time.
         pub response_p50_ns: u64,
-        /// Their 99th percentile.
+        /// 99th percentile of the response time.
         pub response_p99_ns: u64,
         /// `completed`, `interrupted` or `failed`.
         pub ended: _rt::String,
-        /// Why, when it failed; empty otherwise.
+        /// The reason for a failure; otherwise empty.
         pub reason: _rt::String,
       }
       impl ::core::fmt::Debug for Outcome {
@@ -3126,7 +3124,7 @@ pub mod kperf {
           f.debug_struct("Outcome").field("sent", &self.sent).field("succeeded", &self.succeeded).field("failed", &self.failed).field("length-ns", &self.length_ns).field("achieved-rate", &self.achieved_rate).field("response-p50-ns", &self.response_p50_ns).field("response-p99-ns", &self.response_p99_ns).field("ended", &self.ended).field("reason", &self.reason).finish()
         }
       }
-      /// A load that runs while the benchmark goes on.
+      /// A load that runs in the background.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -3269,11 +3267,11 @@ pub mod kperf {
       }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
-        /// Starts a load. `profile` is a load profile as JSON; several specs run one after the other, on the connections
-        /// that the first asks for. Its plugins are bundled names, or files below the folder that the user gave with `--files`.
-        /// `runners` share the work, 0 is taken as 1: each of them does the whole profile. Where they run is the user's choice: as
-        /// one load from this process, with rate, total, connections and clients so many times as large, or as a group of
-        /// processes in the cluster. Returns when connections stand and it is sending.
+        /// Starts a load, and returns once it is connected and sending. `profile` is a load profile as JSON. Multiple specs run
+        /// sequentially and use the first spec's connections. Its plugins are built-in names or files in the `--files` directory.
+        ///
+        /// Each of the `runners` executes the whole profile; 0 is treated as 1. The user chooses where they run: in this process, as
+        /// a single load with rate, total, connections and clients multiplied by `runners`, or as a runner group in the cluster.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3375,8 +3373,8 @@ pub mod kperf {
       }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits for its end, at most so long, and says whether it has ended: a pause for work that goes on as long as
-        /// the load does. Failure code: `interrupted`.
+        /// Waits up to the timeout for the load to end, and returns whether it has. Use it instead of a sleep in loops that should
+        /// last as long as the load. Failure code: `interrupted`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3467,7 +3465,7 @@ pub mod kperf {
       }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits for its end. Of several specs the outcome is that of all together.
+        /// Waits for the load to end. With multiple specs, the outcome covers all of them.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3582,7 +3580,7 @@ pub mod kperf {
       }
       impl Phase {
         #[allow(unused_unsafe, clippy::all)]
-        /// Ends the load early, and waits for its outcome.
+        /// Stops the load early and waits for its outcome.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -3697,9 +3695,9 @@ pub mod kperf {
 
     }
 
-    /// Virtual nodes: they take pods and say that these run, and no program runs on them. kwok plays them, from pods of its
-    /// own in the cluster; where those go is the user's choice. All of this needs the grant `create:nodes`, and nothing
-    /// else: kwok's own objects lie outside of the run's namespaces, and the host alone touches them.
+    /// Virtual nodes, which accept pods and report them as running without running any containers. kwok simulates the nodes from its
+    /// own pods in the cluster; the user chooses where those pods run. This interface requires only the grant `create:nodes`: kwok's
+    /// objects are outside the run's namespaces, and only the host manages them.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod nodes {
       #[used]
@@ -3710,21 +3708,21 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// Nodes of one shape. Each is named `<name>-<number>` from 0, and has the labels `type=kperf-virtualnodes` and
-      /// `alpha.kperf.io/nodepool=<name>`. The taint `kperf.io/nodepool` (`NoSchedule`) keeps off what does not tolerate it.
+      /// A pool of identical nodes. Nodes are named `<name>-<number>`, starting at 0, and have the labels `type=kperf-virtualnodes`
+      /// and `alpha.kperf.io/nodepool=<name>`. Pods must tolerate the taint `kperf.io/nodepool` (`NoSchedule`).
       #[derive(Clone, PartialEq)]
       pub struct Pool {
-        /// Name of the pool, and beginning of the names of its nodes.
+        /// Name of the pool, and prefix of its node names.
         pub name: _rt::String,
         /// Number of nodes.
         pub nodes: u32,
-        /// Cores of each node.
+        /// CPU cores per node.
         pub cpu: u32,
-        /// Memory of each node.
+        /// Memory per node.
         pub memory_gib: u32,
-        /// Most pods on one node.
+        /// Maximum number of pods per node.
         pub max_pods: u32,
-        /// More labels of the nodes.
+        /// Additional node labels.
         pub labels: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Pool {
@@ -3733,8 +3731,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a pool; returns when its nodes are ready. The host deletes it when the run is over, after the run's objects.
-      /// Failure codes besides those of `cluster`: `already-exists`, when there is a pool of that name.
+      /// Adds a pool and waits until its nodes are ready. The host deletes the pool at the end of the run, after the run's objects.
+      /// Failure codes: those of `cluster`; `already-exists` means that a pool with this name exists.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -3935,9 +3933,9 @@ pub mod kperf {
 
     }
 
-    /// What the API servers say of their own work: every instance that can be reached, added up. These are counts of kinds of
-    /// requests and need no grant. Failure codes: `forbidden` where the user may not read `/metrics`, `unreachable`,
-    /// `too-many` (16 readings may be open), `interrupted`.
+    /// Server-side metrics, summed over all reachable API server instances. They are aggregates by request type and require no grant.
+    /// Failure codes: `forbidden` (the user may not read `/metrics`), `unreachable`, `too-many` (at most 16 readings may be open),
+    /// `interrupted`.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod servers {
       #[used]
@@ -3948,13 +3946,13 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// How many requests took at most so long.
+      /// A cumulative histogram bucket.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Bucket {
-        /// Infinite in the last one, which counts all.
+        /// Upper bound; infinite for the last bucket, which counts all requests.
         pub at_most_seconds: f64,
-        /// Requests in this bucket and in those before it.
+        /// Requests in this bucket and all lower buckets.
         pub count: u64,
       }
       impl ::core::fmt::Debug for Bucket {
@@ -3962,20 +3960,20 @@ pub mod kperf {
           f.debug_struct("Bucket").field("at-most-seconds", &self.at_most_seconds).field("count", &self.count).finish()
         }
       }
-      /// Requests of one kind.
+      /// The latency histogram of one request type.
       #[derive(Clone, PartialEq)]
       pub struct Answered {
         /// `GET`, `LIST`, `WATCH`, `POST`, `PUT`, `PATCH`, `APPLY`, `DELETE`, `DELETECOLLECTION`, `CONNECT`.
         pub verb: _rt::String,
         /// Empty for the core group.
         pub group: _rt::String,
-        /// Plural; empty for what is no resource.
+        /// Plural resource name; empty for non-resource requests.
         pub resource: _rt::String,
         /// For example `status`; empty = the object itself.
         pub subresource: _rt::String,
-        /// How much they were about: `resource` (one object), `namespace` or `cluster`.
+        /// `resource` (a single object), `namespace` or `cluster`.
         pub scope: _rt::String,
-        /// From the first byte received to the last one written; ascending.
+        /// Latency from the first byte received to the last byte written, in ascending buckets.
         pub times: _rt::Vec::<Bucket>,
       }
       impl ::core::fmt::Debug for Answered {
@@ -3983,12 +3981,12 @@ pub mod kperf {
           f.debug_struct("Answered").field("verb", &self.verb).field("group", &self.group).field("resource", &self.resource).field("subresource", &self.subresource).field("scope", &self.scope).field("times", &self.times).finish()
         }
       }
-      /// A number of the API servers, as the report has it. Later versions add names.
+      /// An API server metric, as it appears in the report. Later versions may add metrics.
       #[derive(Clone, PartialEq)]
       pub struct Measure {
         /// For example `server_queue_wait`.
         pub name: _rt::String,
-        /// Tell measures of one name apart, for example by verb and resource.
+        /// Labels that distinguish metrics with the same name, for example verb and resource.
         pub labels: _rt::Vec::<Label>,
         /// In `unit`.
         pub value: f64,
@@ -4000,7 +3998,7 @@ pub mod kperf {
           f.debug_struct("Measure").field("name", &self.name).field("labels", &self.labels).field("value", &self.value).field("unit", &self.unit).finish()
         }
       }
-      /// A moment from which on requests are counted.
+      /// A baseline snapshot of the servers' counters.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -4046,15 +4044,15 @@ pub mod kperf {
         }
       }
       
-      /// What the questions of a probe found.
+      /// The results of a readiness probe.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Readiness {
-        /// Questions that were answered with yes.
+        /// Checks that found the server ready.
         pub ready: u64,
-        /// Questions that were answered with no, or not at all.
+        /// Checks that found the server not ready or got no response.
         pub not_ready: u64,
-        /// From a question that found it not ready to the next one that found it ready, or to now.
+        /// The longest time from a failed check to the next successful check, or to now.
         pub longest_not_ready_ns: u64,
       }
       impl ::core::fmt::Debug for Readiness {
@@ -4062,7 +4060,7 @@ pub mod kperf {
           f.debug_struct("Readiness").field("ready", &self.ready).field("not-ready", &self.not_ready).field("longest-not-ready-ns", &self.longest_not_ready_ns).finish()
         }
       }
-      /// Asks an API server again and again whether it is ready (`/readyz`).
+      /// Polls an API server's readiness endpoint (`/readyz`).
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -4110,7 +4108,7 @@ pub mod kperf {
       
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// Reads the counters of the servers now, as the base of later differences.
+        /// Scrapes the servers' counters as the baseline for later deltas.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4199,7 +4197,7 @@ pub mod kperf {
       }
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// The requests that the servers answered since `start`, by kind.
+        /// Returns the requests that the servers completed since `start`, by request type.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4334,7 +4332,7 @@ pub mod kperf {
       }
       impl Reading {
         #[allow(unused_unsafe, clippy::all)]
-        /// What the servers did since `start`, in numbers. Since 0.1.1.
+        /// Returns the servers' metrics for the period since `start`. Since 0.1.1.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4477,8 +4475,7 @@ pub mod kperf {
       }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
-        /// Begins to ask, with so long between two questions, at least 10 ms. Failure codes: `invalid`, `too-many` (16 may be
-        /// open).
+        /// Starts polling at the given interval, at least 10 ms. Failure codes: `invalid`, `too-many` (at most 16 may be open).
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4567,7 +4564,7 @@ pub mod kperf {
       }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
-        /// Stops asking, or goes on.
+        /// Pauses or resumes polling.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4597,7 +4594,7 @@ pub mod kperf {
       }
       impl Probe {
         #[allow(unused_unsafe, clippy::all)]
-        /// The answers until now.
+        /// Returns the results so far.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -4639,7 +4636,7 @@ pub mod kperf {
 
     }
 
-    /// The Prometheus that the user named with `--prometheus`. Queries need no grant.
+    /// Queries the Prometheus server given with `--prometheus`. Requires no grant.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod prometheus {
       #[used]
@@ -4655,7 +4652,7 @@ pub mod kperf {
       pub struct Sample {
         /// Labels of the series.
         pub labels: _rt::Vec::<Label>,
-        /// Never NaN: such samples are left out.
+        /// Never NaN: such samples are omitted.
         pub value: f64,
       }
       impl ::core::fmt::Debug for Sample {
@@ -4664,8 +4661,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Asks for the values of an expression now. Failure codes: `not-found` when the user named no Prometheus, `invalid`
-      /// when it refuses the expression, `unreachable`, `too-large` (more than 100 000 samples), `interrupted`.
+      /// Runs an instant query. Failure codes: `not-found` (no Prometheus is configured), `invalid` (Prometheus rejected the
+      /// expression), `unreachable`, `too-large` (more than 100,000 samples), `interrupted`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -4801,7 +4798,7 @@ pub mod kperf {
 
     }
 
-    /// The run itself: files, time, progress, results.
+    /// Services for the current run: files, time, progress and results.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod run {
       #[used]
@@ -4813,12 +4810,12 @@ pub mod kperf {
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
       #[doc(hidden)] pub use super::super::super::kperf::benchmark::servers::Reading;
-      /// How a program ended.
+      /// A program's exit status and output.
       #[derive(Clone, PartialEq)]
       pub struct ProgramEnd {
-        /// -1 when a signal ended it, its time limit among them.
+        /// -1 if the program was terminated by a signal, including on timeout.
         pub exit_code: i32,
-        /// The end of what it wrote, both streams together, at most 16 KiB.
+        /// The last 16 KiB of standard output and standard error, combined.
         pub output: _rt::String,
       }
       impl ::core::fmt::Debug for ProgramEnd {
@@ -4826,7 +4823,7 @@ pub mod kperf {
           f.debug_struct("ProgramEnd").field("exit-code", &self.exit_code).field("output", &self.output).finish()
         }
       }
-      /// A program of the user's machine, for commands that the user's files name. Each must be allowed by name (`--allow`).
+      /// A local program, for commands specified in the user's files. Each program must be allowed by name with `--allow`.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -4872,14 +4869,14 @@ pub mod kperf {
         }
       }
       
-      /// A number of the report, and what its limit says of it.
+      /// The result of evaluating a threshold.
       #[derive(Clone, PartialEq)]
       pub struct Judged {
-        /// In `unit`; none if there is no such number.
+        /// The measured value in `unit`; none if the metric does not exist.
         pub measured: ::core::option::Option<f64>,
         /// Base unit.
         pub unit: _rt::String,
-        /// False if it is beyond its limit, or was not measured.
+        /// False if the value violates the threshold or was not measured.
         pub passed: bool,
       }
       impl ::core::fmt::Debug for Judged {
@@ -4887,21 +4884,21 @@ pub mod kperf {
           f.debug_struct("Judged").field("measured", &self.measured).field("unit", &self.unit).field("passed", &self.passed).finish()
         }
       }
-      /// A second of a load, or its last part.
+      /// A one-second interval of a load. The last interval may be shorter.
       #[repr(C)]
       #[derive(Clone, Copy, PartialEq)]
       pub struct Second {
-        /// When it began, in nanoseconds from the start of the run.
+        /// Start of the interval, in nanoseconds from the start of the run.
         pub begin_ns: u64,
-        /// Requests that were sent in it.
+        /// Requests sent in the interval.
         pub sent: u64,
-        /// Requests that succeeded in it.
+        /// Requests that succeeded in the interval.
         pub succeeded: u64,
-        /// Requests that failed in it.
+        /// Requests that failed in the interval.
         pub failed: u64,
-        /// Median of the response times; 0 if nothing was answered.
+        /// Median response time; 0 if there were no responses.
         pub response_p50_ns: u64,
-        /// Their 99th percentile; 0 if nothing was answered.
+        /// 99th percentile of the response time; 0 if there were no responses.
         pub response_p99_ns: u64,
       }
       impl ::core::fmt::Debug for Second {
@@ -4910,8 +4907,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Reads a text file below the folder that the user gave with `--files`, by its path relative to it. Credentials are
-      /// not read. At most 4 MiB. Failure codes: `not-found`, `denied`, `too-large`, `invalid`.
+      /// Reads a text file of at most 4 MiB. `path` is relative to the `--files` directory. Credentials files cannot be read. Failure
+      /// codes: `not-found`, `denied`, `too-large`, `invalid`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5103,9 +5100,9 @@ pub mod kperf {
       }
       impl Program {
         #[allow(unused_unsafe, clippy::all)]
-        /// Starts the program in the user's folder and environment, with a `KUBECONFIG` for the cluster of the run. It ends with
-        /// the run at the latest, with all that it started. With `expand`, variables of that environment are filled in where
-        /// words name them, `$HOME` or `${HOME}`. Failure codes: `denied`, `not-found`, `invalid`.
+        /// Starts the program in the user's working directory and environment, with `KUBECONFIG` set for the run's cluster. The
+        /// program and its child processes are terminated when the run ends. With `expand`, environment variables in the command
+        /// (`$HOME` or `${HOME}`) are expanded. Failure codes: `denied`, `not-found`, `invalid`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -5208,7 +5205,7 @@ pub mod kperf {
       }
       impl Program {
         #[allow(unused_unsafe, clippy::all)]
-        /// Waits until it ends; when the time is over it is ended. Failure codes: `invalid`, `interrupted`.
+        /// Waits for the program to exit, and terminates it on timeout. Failure codes: `invalid`, `interrupted`.
         ///
         /// ```no_run
         /// # use kperf_sdk::benchmark::prelude::*;
@@ -5334,12 +5331,12 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Waits for so many milliseconds. Failure code: `interrupted`.
+      /// Sleeps for `ms` milliseconds. Failure code: `interrupted`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
       /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// // Ctrl-C ends the pause with a failure, which `?` passes on.
+      /// // Ctrl-C interrupts the sleep with a failure, which `?` propagates.
       /// run::sleep(1_000)?;
       /// # Ok(()) }
       /// ```
@@ -5418,8 +5415,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Shows what is being done: one line; `total` 0 = unknown. `done` may count what was pushed to a bulk of the same
-      /// name: unfinished actions are not counted as done.
+      /// Updates the progress line; `total` 0 = unknown. `done` may be the number of actions pushed to a bulk of the same name: the
+      /// host does not count unfinished actions as done.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5450,7 +5447,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Says what this run does, with its numbers, for whoever reads the report; said again, it replaces what was said.
+      /// Sets the run's description in the report, including its key parameters. Replaces any earlier description.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5478,7 +5475,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a fact about what was run to the report: a size, a setting that was derived. `value` is JSON.
+      /// Adds a run parameter to the report, such as a size or a derived setting. `value` is JSON.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5509,12 +5506,12 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a number to the report. Base units: `seconds`, `bytes`, `ratio`, `objects`, `objects-per-second`, …
+      /// Adds a metric to the report. Use base units: `seconds`, `bytes`, `ratio`, `objects`, `objects-per-second`, …
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
       /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// // Users limit it with `--threshold 'throughput >= 40'`.
+      /// // Users can set a threshold with `--threshold 'throughput >= 40'`.
       /// run::report_metric("throughput", 48.5, "objects-per-second", &[("kind", "Pod").into()]);
       /// # Ok(()) }
       /// ```
@@ -5560,12 +5557,12 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a distribution of times to the report.
+      /// Adds a latency distribution to the report.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
       /// # fn example(context: RunContext, namespace: String, bulk: Bulk, webhook: cluster::Webhook, call: cluster::Call, tracker: Tracker, phase: load::Phase, reading: servers::Reading, probe: servers::Probe, program: run::Program) -> Result<(), Failure> {
-      /// // Users limit it with `--threshold 'failover p99 <= 2s'`.
+      /// // Users can set a threshold with `--threshold 'failover p99 <= 2s'`.
       /// run::report_distribution("failover", &[], &[1_200_000_000, 900_000_000, 1_500_000_000]);
       /// # Ok(()) }
       /// ```
@@ -5611,10 +5608,10 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Judges limits by what one part of the run came to until now: its loads and bulks are those of that name, its
-      /// distributions and metrics those that were reported with it as the label `part`. With a reading, what the API servers
-      /// did since then is in it as well. Limits are written as for `--threshold`; one without comparison and number is only
-      /// measured: `response p50`. Failure codes: `invalid`, and those of `servers`.
+      /// Evaluates thresholds against the results so far of one part of the run. A part consists of the loads and bulks with that
+      /// name, and the distributions and metrics whose `part` label has that value. With `since`, it also includes the API servers'
+      /// metrics since that reading. `limits` use the `--threshold` syntax; an expression without a comparison, such as
+      /// `response p50`, is only measured. Failure codes: `invalid`, and those of `servers`.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5758,7 +5755,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// The seconds of the loads of this name until now, in their order. Empty for loads that a runner group sends. Since 0.1.1.
+      /// Returns the intervals so far of the loads with this name, in order. Empty for loads sent by a runner group. Since 0.1.1.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5798,8 +5795,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Says that the run's answer rests on the loads of this name. Whether the load generator was fast enough is then judged by
-      /// them alone: a benchmark may have driven others beyond what was possible on purpose.
+      /// Bases the run's result on the loads with this name. The load generator's saturation check then considers only these loads,
+      /// so a benchmark can deliberately overload others.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5827,9 +5824,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds a document that another tool writes about such a run, as that tool writes it: its name there, labels, and the
-      /// text, at most 4 MiB. Exporters that write the files of that tool write it. With the label `encoding` set to
-      /// `gzip+base64` they unpack it first (since 0.1.2).
+      /// Adds a document in another tool's output format: its name in that tool, labels, and at most 4 MiB of text. Exporters for
+      /// that tool's format write it out. If the label `encoding` is `gzip+base64`, they decode it first (since 0.1.2).
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5880,7 +5876,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Adds something to be read: `info`, `warning` or `error`, a slug, a sentence.
+      /// Adds a finding to the report: a severity (`info`, `warning` or `error`), a short code and a one-sentence message.
       ///
       /// ```no_run
       /// # use kperf_sdk::benchmark::prelude::*;
@@ -5918,7 +5914,7 @@ pub mod kperf {
 
   }
   pub mod core {
-    /// Words shared by every plugin kind. Frozen first, grown last.
+    /// Types shared by all plugin kinds. This is the most stable interface.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod vocabulary {
       #[used]
@@ -5927,7 +5923,7 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      /// One key and its value. Order is kept; a repeated key is allowed unless the field says otherwise.
+      /// A key-value pair. Lists of labels preserve order and may repeat a key, unless the field documents otherwise.
       #[derive(Clone, PartialEq)]
       pub struct Label {
         /// For example `phase`.
@@ -5940,16 +5936,16 @@ pub mod kperf {
           f.debug_struct("Label").field("key", &self.key).field("value", &self.value).finish()
         }
       }
-      /// Why a call failed, in either direction.
+      /// An error returned by the host or by a plugin.
       #[derive(Clone, PartialEq)]
       pub struct Failure {
-        /// A short lower-case slug from an open set (`invalid-config`, `denied`, `unreachable`, …): act on the slugs you know and
-        /// treat the others as fatal.
+        /// A short lower-case error code from an open set (`invalid-config`, `denied`, `unreachable`, …). Treat unknown codes as
+        /// fatal.
         pub code: _rt::String,
-        /// One sentence for the user.
+        /// A one-sentence message for the user.
         pub message: _rt::String,
-        /// What to do next, and anything a later version wants to add. Known: `key`, the configuration key that an
-        /// `invalid-config` is about; the host adds where the user wrote it.
+        /// Suggested next steps and other details; later versions may add hints. Known hint: `key`, the configuration key that caused
+        /// an `invalid-config` failure. The host adds the key's source location.
         pub hints: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Failure {
@@ -5963,7 +5959,7 @@ pub mod kperf {
         }
       }
       impl ::core::error::Error for Failure {}
-      /// What a plugin says about itself.
+      /// Plugin metadata.
       #[derive(Clone, PartialEq)]
       pub struct PluginInfo {
         /// Lower-case words joined by `-` or `_`, for example `quorum_list`.
@@ -5972,11 +5968,11 @@ pub mod kperf {
         pub version: _rt::String,
         /// One sentence, shown by `plugin list`.
         pub summary: _rt::String,
-        /// JSON Schema (2020-12) of the plugin's configuration object; empty when it takes none.
-        /// The host validates the configuration against it before it calls anything else.
-        /// Its patterns have no look-around and no back-references.
-        /// A root keyword `default` holds the configuration used when the user gives none. Other root keywords that begin with
-        /// `x-` are facts about the plugin; a host passes over those that it does not know.
+        /// JSON Schema (2020-12) of the plugin's configuration object; empty if the plugin has no configuration. The host validates
+        /// the configuration against the schema before any other call. Patterns must not use look-around or back-references.
+        ///
+        /// The root keyword `default` holds the configuration to use when the user provides none. Root keywords that start with `x-`
+        /// carry plugin metadata; the host ignores unknown ones.
         pub config_schema: _rt::String,
       }
       impl ::core::fmt::Debug for PluginInfo {
@@ -5987,7 +5983,7 @@ pub mod kperf {
 
     }
 
-    /// Diagnostics. Forwarded to the host's log, bounded in size and number; never part of a result.
+    /// Diagnostic logging. Messages go to the host's log, are limited in size and number, and never appear in results.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod logging {
       #[used]
@@ -5997,7 +5993,7 @@ pub mod kperf {
       
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// How much a message matters, least first.
+      /// Log levels, in order of increasing severity.
       #[repr(u8)]
       #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
       pub enum Level {
@@ -6049,7 +6045,7 @@ pub mod kperf {
       }
 
       #[allow(unused_unsafe, clippy::all)]
-      /// True if a message of this level would be kept. Ask before building an expensive one.
+      /// Returns true if messages at this level are logged. Check it before building an expensive message.
       #[allow(async_fn_in_trait)]
       pub fn enabled(level: Level,) -> bool{
         unsafe {
@@ -6068,7 +6064,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Logs one message. Dropped silently once the plugin's log budget is spent.
+      /// Logs a message. Messages are silently dropped once the plugin's log budget is exhausted.
       #[allow(async_fn_in_trait)]
       pub fn emit(level: Level,message: &str,fields: &[Label],) -> (){
         unsafe {
@@ -6112,7 +6108,7 @@ pub mod kperf {
 
   }
   pub mod report {
-    /// Where bytes go. Destinations are declared by the user; a plugin knows them by name only.
+    /// Output destinations. The user declares them, and the plugin refers to them only by name.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod sink {
       #[used]
@@ -6123,7 +6119,7 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A file or standard output. A file appears under its name only after `finish`, whole or not at all.
+      /// A file or standard output. A file appears atomically under its name when `finish` is called.
 
       #[derive(Debug)]
       #[repr(transparent)]
@@ -6169,19 +6165,18 @@ pub mod kperf {
         }
       }
       
-      /// One HTTP request below the URL of a destination.
+      /// An HTTP request relative to a destination's URL.
       #[derive(Clone, PartialEq)]
       pub struct Delivery {
         /// `GET`, `PUT`, `POST` or `DELETE`.
         pub method: _rt::String,
-        /// Appended to the destination's URL; percent-encoded; must not climb out of it.
+        /// Percent-encoded path to append to the destination's URL. It must not escape that URL.
         pub path: _rt::String,
         /// For example `content-type`.
         pub headers: _rt::Vec::<Label>,
         /// Empty = none.
         pub body: _rt::Vec::<u8>,
-        /// True if the host may send it again after a failure that says nothing about it
-        /// (connection errors, 429, 502, 503, 504).
+        /// True if the host may retry the request after a transient failure (connection error, 429, 502, 503, 504).
         pub retry: bool,
       }
       impl ::core::fmt::Debug for Delivery {
@@ -6189,12 +6184,12 @@ pub mod kperf {
           f.debug_struct("Delivery").field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("retry", &self.retry).finish()
         }
       }
-      /// What a destination answered.
+      /// A destination's HTTP response.
       #[derive(Clone, PartialEq)]
       pub struct Receipt {
         /// HTTP status.
         pub status: u32,
-        /// Headers of the answer, their names in lower case; values that are no text are left out.
+        /// Response headers, with lower-case names. Values that are not text are omitted.
         pub headers: _rt::Vec::<Label>,
         /// At most 64 KiB.
         pub body: _rt::Vec::<u8>,
@@ -6206,7 +6201,7 @@ pub mod kperf {
       }
       impl Output {
         #[allow(unused_unsafe, clippy::all)]
-        /// At most 1 MiB a call.
+        /// Writes a chunk of at most 1 MiB.
         #[allow(async_fn_in_trait)]
         pub fn write(&self,chunk: &[u8],) -> ::core::result::Result<(),Failure>{
           unsafe {
@@ -6287,7 +6282,7 @@ pub mod kperf {
       }
       impl Output {
         #[allow(unused_unsafe, clippy::all)]
-        /// Makes what was written permanent. Without it nothing is kept.
+        /// Commits the output. Output that is not committed is discarded.
         #[allow(async_fn_in_trait)]
         pub fn finish(&self,) -> ::core::result::Result<(),Failure>{
           unsafe {
@@ -6364,12 +6359,12 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Opens a destination that is a file, standard output or a directory. `file` is the name of the file to write
-      /// in a directory, one step without separators, and empty otherwise. Unless the exporter comes with the host, the name
-      /// has an ending of data (`json`, `csv`, `txt`, …), and the host puts the id of the run before it: `a.json` becomes
-      /// `a-RUN.json`.
-      /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`; of what is written `too-large`,
-      /// `closed` and `io`.
+      /// Opens a file, standard output or directory destination. For a directory, `file` is the name of the file to write, without
+      /// path separators; otherwise it is empty. A third-party exporter must use a data file extension (`json`, `csv`, `txt`, …), and
+      /// the host inserts the run ID before the extension: `a.json` becomes `a-RUN.json`.
+      ///
+      /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `too-many-outputs`, `io`. Writes fail with `too-large`, `closed` or
+      /// `io`.
       #[allow(async_fn_in_trait)]
       pub fn open(name: &str,file: &str,) -> ::core::result::Result<Output,Failure>{
         unsafe {
@@ -6455,8 +6450,8 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// Sends to a destination that is a URL, with the host's deadline, TLS and retries; any status is a
-      /// receipt. Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
+      /// Sends a request to a URL destination. The host handles timeouts, TLS and retries. Any HTTP status is returned as a receipt.
+      /// Failure codes: `no-such-sink`, `wrong-kind`, `denied`, `too-large`, `unreachable`.
       #[allow(async_fn_in_trait)]
       pub fn send(name: &str,request: &Delivery,) -> ::core::result::Result<Receipt,Failure>{
         unsafe {
@@ -6602,7 +6597,7 @@ pub mod kperf {
 
     }
 
-    /// Every exchange of a run, in pages. Reports do not have them: there may be millions.
+    /// Paginated access to the raw per-request samples of a run. Reports omit samples because there may be millions.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod samples {
       #[used]
@@ -6611,18 +6606,18 @@ pub mod kperf {
       super::super::super::__link_custom_section_describing_imports;
       
       use super::super::super::_rt;
-      /// Exchanges of one phase: columns of equal length, in the order in which the exchanges ended.
+      /// Samples of one phase, as columns of equal length, in order of completion.
       #[derive(Clone, PartialEq)]
       pub struct Page {
         /// Index into the phase's `series`.
         pub series: _rt::Vec::<u32>,
-        /// When each was due, in microseconds since 1970.
+        /// Scheduled send time, in microseconds since the Unix epoch.
         pub intended_unix_us: _rt::Vec::<u64>,
-        /// From when it was due to its end, in nanoseconds.
+        /// Response time: from the scheduled send time to completion, in nanoseconds.
         pub response_ns: _rt::Vec::<u64>,
-        /// From when it was sent to its end, in nanoseconds.
+        /// Service time: from the actual send time to completion, in nanoseconds.
         pub service_ns: _rt::Vec::<u64>,
-        /// 0 = success, else 1 + index into `failures`.
+        /// 0 = success, otherwise 1 + an index into `failures`.
         pub failure: _rt::Vec::<u32>,
       }
       impl ::core::fmt::Debug for Page {
@@ -6630,12 +6625,12 @@ pub mod kperf {
           f.debug_struct("Page").field("series", &self.series).field("intended-unix-us", &self.intended_unix_us).field("response-ns", &self.response_ns).field("service-ns", &self.service_ns).field("failure", &self.failure).finish()
         }
       }
-      /// What one kind of failure said.
+      /// A distinct request failure.
       #[derive(Clone, PartialEq)]
       pub struct FailedExchange {
-        /// `http`, `http2-protocol`, `connection` (also no answer before the deadline) or `unknown`.
+        /// `http`, `http2-protocol`, `connection` (includes timeouts) or `unknown`.
         pub class: _rt::String,
-        /// HTTP status, 0 without one.
+        /// HTTP status code; 0 if there is none.
         pub status: u32,
         /// Empty for `http`.
         pub message: _rt::String,
@@ -6646,8 +6641,9 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// At most 65 536 exchanges of a phase, from number `first` on; an empty page behind the last one. `report` is an index
-      /// into what `finish` was given, `phase` one into that report's `phases`. None when the user did not ask for raw data.
+      /// Returns up to 65,536 samples of a phase, starting at index `first`. A page past the last sample is empty. `report` is an
+      /// index into the reports passed to `finish`, and `phase` is an index into that report's `phases`. Returns none if the user did
+      /// not request raw data.
       #[allow(async_fn_in_trait)]
       pub fn read(report: u32,phase: u32,first: u64,) -> ::core::option::Option<Page>{
         unsafe {
@@ -6704,7 +6700,7 @@ pub mod kperf {
         }
       }
       #[allow(unused_unsafe, clippy::all)]
-      /// The distinct failures of a phase that its pages refer to.
+      /// Returns the distinct failures that the pages of a phase refer to.
       #[allow(async_fn_in_trait)]
       pub fn failures(report: u32,phase: u32,) -> _rt::Vec::<FailedExchange>{
         unsafe {
@@ -6760,7 +6756,7 @@ pub mod kperf {
 
   }
   pub mod workload {
-    /// Files that the user named for a plugin, read in pages however long they are: a log to replay, a list of names.
+    /// Paginated access to user-provided files of any size, such as a log to replay or a list of names.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod data {
       #[used]
@@ -6771,13 +6767,12 @@ pub mod kperf {
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Failure;
       #[allow(unused_unsafe, clippy::all)]
-      /// The bytes of a file from `offset` on, as many as the host has ready: 1 to 1 MiB, none at the end of the file. One
-      /// that is compressed by gzip is read as what it holds. Ask for what follows the last page: any other offset is reached by
-      /// reading the file from its beginning.
+      /// Returns the bytes available at `offset`: between 1 byte and 1 MiB, or none at the end of the file. Gzip files are
+      /// decompressed transparently. Read sequentially: seeking to any other offset rereads the file from the start.
       ///
-      /// `file` is a path relative to the folder that the user gave with `--files`; for a plugin that comes with the host also to
-      /// that of its profile or configuration. Failure codes: `denied` (no such folder, a path that leads out of it,
-      /// credentials), `not-found`, `invalid` (it is no file, or damaged).
+      /// `file` is relative to the `--files` directory. Built-in plugins can also read relative to the directory of their profile or
+      /// configuration. Failure codes: `denied` (no such directory, a path outside it, or a credentials file), `not-found`, `invalid`
+      /// (not a file, or corrupt).
       #[allow(async_fn_in_trait)]
       pub fn read(file: &str,offset: u64,) -> ::core::result::Result<_rt::Vec::<u8>,Failure>{
         unsafe {
@@ -6864,7 +6859,7 @@ pub mod kperf {
 
     }
 
-    /// The shapes of requests and of what came back.
+    /// Types for requests and their outcomes.
     #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
     pub mod requests {
       #[used]
@@ -6874,36 +6869,35 @@ pub mod kperf {
       
       use super::super::super::_rt;
       #[doc(hidden)] pub use super::super::super::kperf::core::vocabulary::Label;
-      /// A request shape, declared once at `open`. Its index in `opened.templates` is its id.
+      /// A request template, declared once in `open`. Its ID is its index in `opened.templates`.
       #[derive(Clone, PartialEq)]
       pub struct Template {
-        /// Name of the series this request is measured under, for example
-        /// `LIST /api/v1/pods?limit=500&timeout=1m0s`: at most 1024 bytes. Each distinct name is a line of
-        /// the result: mask what varies (`:name`). First-party names are `METHOD path`, to which kperf-compatible
-        /// exporters add the server.
+        /// Name of the series that these requests are reported under, for example `LIST /api/v1/pods?limit=500&timeout=1m0s`; at most
+        /// 1024 bytes. Each distinct name is a row in the results, so replace variable parts with a placeholder (`:name`). Built-in
+        /// plugins use `METHOD path`, to which kperf-compatible exporters add the server.
         pub series: _rt::String,
         /// HTTP method, upper case.
         pub method: _rt::String,
-        /// Path and query from the root of the API server, percent-encoded, beginning with `/`; used when a request brings no
-        /// path. Empty if each request brings its own: one without is then a failure of the plugin.
+        /// Default path and query: percent-encoded, relative to the API server's root, starting with `/`. If empty, every request
+        /// must have its own path; a request without one is a plugin error.
         pub path: _rt::String,
-        /// Headers of every request of this shape. The host adds `authorization` and, unless given here, `user-agent` and
-        /// `accept` of the profile's content type. Connection-level headers are refused, and, unless the user
-        /// granted `impersonate:users`, `impersonate-user` and `impersonate-group`; others that impersonate always are.
+        /// Headers for all requests that use this template. The host adds `authorization`. Unless they are set here, it also adds
+        /// `user-agent`, and `accept` for the profile's content type. Connection-level headers are rejected. `impersonate-user` and
+        /// `impersonate-group` require the grant `impersonate:users`; other impersonation headers are always rejected.
         pub headers: _rt::Vec::<Label>,
-        /// Used when a request brings no body.
+        /// Default body, for requests without their own.
         pub body: _rt::Vec::<u8>,
-        /// How the exchange runs, from an open set:
-        /// `request` (one answer, drained to its end);
-        /// `watch-list` (a watch that ends, as a success, at the bookmark that closes the initial events);
-        /// `watch` (a watch held for the hint `hold-ms`, then cancelled, a success).
-        /// An empty string means `request`. A kind the host does not know is refused at `open`.
+        /// How the request is executed, from an open set. Empty means `request`. `open` fails if the host does not know the kind.
+        ///
+        /// - `request`: a single response, read to the end.
+        /// - `watch-list`: a watch that succeeds at the bookmark that ends the initial events.
+        /// - `watch`: a watch that is held open for `hold-ms` (see `hints`), then cancelled and counted as a success.
         pub kind: _rt::String,
-        /// What the host reads of an answer, of a refusal too, for `feedback`: JSON pointers (RFC 6901) into its
-        /// body, such as `/metadata/continue`, and headers, such as `header:retry-after`.
-        /// At most 16. Only the first MiB of a body is looked at, and 64 KiB of values are kept of an answer.
+        /// Values to capture for `feedback` from each response, including error responses: JSON pointers (RFC 6901) into the body,
+        /// such as `/metadata/continue`, and headers, such as `header:retry-after`. At most 16 entries. Only the first MiB of a body
+        /// is searched, and at most 64 KiB of values are captured per response.
         pub capture: _rt::Vec::<_rt::String>,
-        /// Further wishes by name; unknown ones are ignored. Known: `hold-ms`, which every template of the kind `watch` needs.
+        /// Additional settings. The host ignores unknown keys. Known key: `hold-ms`, required for templates of kind `watch`.
         pub hints: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for Template {
@@ -6911,13 +6905,13 @@ pub mod kperf {
           f.debug_struct("Template").field("series", &self.series).field("method", &self.method).field("path", &self.path).field("headers", &self.headers).field("body", &self.body).field("kind", &self.kind).field("capture", &self.capture).field("hints", &self.hints).finish()
         }
       }
-      /// A column with a name, for what few plugins need and for what later versions add.
+      /// A named column, for rarely used data and future extensions.
       #[derive(Clone, PartialEq)]
       pub struct Column {
         pub name: _rt::String,
-        /// A number for each request, 0 = none. Of a column of texts, how many bytes of `text` are this request's.
+        /// One number per request; 0 = none. In a text column, the length in bytes of the request's part of `text`.
         pub numbers: _rt::Vec::<u64>,
-        /// Texts back to back, used up exactly; empty in a column of numbers.
+        /// The concatenated texts, with no bytes left over; empty in a numeric column.
         pub text: _rt::Vec::<u8>,
       }
       impl ::core::fmt::Debug for Column {
@@ -6925,30 +6919,30 @@ pub mod kperf {
           f.debug_struct("Column").field("name", &self.name).field("numbers", &self.numbers).field("text", &self.text).finish()
         }
       }
-      /// Requests as columns. A column is either empty, meaning zero for every request, or has
-      /// `count` elements. Anything else is a failure of the plugin.
+      /// Requests in columnar form. Each column has `count` elements or is empty, which means zero for every request. Any other
+      /// length is a plugin error.
       #[derive(Clone, PartialEq)]
       pub struct Batch {
         pub count: u32,
         /// Index of the template.
         pub template: _rt::Vec::<u32>,
-        /// Bytes of `arena` that are this request's path; 0 = the template's.
+        /// Length of the request's path in `arena`; 0 = use the template's path.
         pub path_len: _rt::Vec::<u32>,
-        /// Bytes of `arena` that are this request's body; 0 = the template's.
+        /// Length of the request's body in `arena`; 0 = use the template's body.
         pub body_len: _rt::Vec::<u32>,
-        /// Opaque to the host; comes back in `outcomes`. Stay below 2^53.
+        /// Opaque to the host and returned in `outcomes`. Keep it below 2^53.
         pub tag: _rt::Vec::<u64>,
-        /// For each request in order: its path, then its body, back to back. Must be used up exactly. At most 16 MiB.
+        /// The path and then the body of each request, concatenated in order, with no bytes left over. At most 16 MiB.
         pub arena: _rt::Vec::<u8>,
-        /// Columns that are seldom needed. Known:
-        /// `hold-ms` (a number: how many milliseconds a request of the kind `watch` is held, instead of its template's hint);
-        /// `deadline_ms` (a number: how many milliseconds an answer is waited for, if that is less than the profile's own
-        /// deadline; a wait for a stream before it may take as long, and each further attempt);
-        /// `header:NAME` (a text: the request's own value of a header that its template does not have, for example
-        /// `header:if-match`; the template's alone are `accept`, `accept-encoding`, `content-type` and `user-agent`).
-        /// A name that the host does not know is a failure of the plugin.
+        /// Optional columns. An unknown name is a plugin error.
+        ///
+        /// - `hold-ms` (number): how long to hold a `watch` request open, in milliseconds. Overrides the template's hint.
+        /// - `deadline_ms` (number): the response timeout in milliseconds, if shorter than the profile's. It applies separately to
+        ///   the wait for a stream and to each attempt.
+        /// - `header:NAME` (text): a per-request value for a header that the template does not set, for example `header:if-match`.
+        ///   Only templates can set `accept`, `accept-encoding`, `content-type` and `user-agent`.
         pub extra: _rt::Vec::<Column>,
-        /// True when the generator has nothing more to give; `count` may still be above zero.
+        /// True if the generator has no requests after this batch. `count` may still be above zero.
         pub done: bool,
       }
       impl ::core::fmt::Debug for Batch {
@@ -6956,19 +6950,19 @@ pub mod kperf {
           f.debug_struct("Batch").field("count", &self.count).field("template", &self.template).field("path-len", &self.path_len).field("body-len", &self.body_len).field("tag", &self.tag).field("arena", &self.arena).field("extra", &self.extra).field("done", &self.done).finish()
         }
       }
-      /// What an instance of a generator works for.
+      /// Information about a generator instance, passed to `open`.
       #[derive(Clone, PartialEq)]
       pub struct OpenContext {
-        /// Seed of every random choice, below 2^53. Instances of one run differ by `shard` alone.
+        /// Seed for all randomness, below 2^53. Instances in the same run differ only in `shard`.
         pub seed: u64,
-        /// This instance's number, from 0.
+        /// Zero-based index of this instance.
         pub shard: u32,
-        /// How many instances share the work.
+        /// Number of instances that share the work.
         pub shards: u32,
-        /// How long the client waits for an answer, in milliseconds; 0 = unlimited.
-        /// First-party generators send it as the query parameter `timeout`.
+        /// The client's response timeout in milliseconds; 0 = unlimited. Built-in generators send it as the query parameter
+        /// `timeout`.
         pub deadline_ms: u64,
-        /// Facts by name; unknown ones are to be ignored. Known: `run_id`, `phase`, `entry`.
+        /// Additional metadata. Ignore unknown keys. Known keys: `run_id`, `phase`, `entry`.
         pub labels: _rt::Vec::<Label>,
       }
       impl ::core::fmt::Debug for OpenContext {
@@ -6976,25 +6970,26 @@ pub mod kperf {
           f.debug_struct("OpenContext").field("seed", &self.seed).field("shard", &self.shard).field("shards", &self.shards).field("deadline-ms", &self.deadline_ms).field("labels", &self.labels).finish()
         }
       }
-      /// What became of earlier requests, as columns; the rule of `batch` holds.
+      /// Outcomes of earlier requests in columnar form, with the same length rule as `batch`.
       #[derive(Clone, PartialEq)]
       pub struct Outcomes {
         pub count: u32,
         pub tag: _rt::Vec::<u64>,
         pub template: _rt::Vec::<u32>,
-        /// HTTP status; 0 = no answer was received. One that was cut off has its status, too: `failure` tells.
+        /// HTTP status code; 0 = no response. A truncated response also has a status, so check the `failure` column.
         pub status: _rt::Vec::<u32>,
-        /// From the actual send to the last byte, in nanoseconds; 0 = it was not sent.
+        /// Time from the actual send to the last byte, in nanoseconds; 0 = not sent.
         pub service_ns: _rt::Vec::<u64>,
-        /// Bytes of the answer's body as they came over the wire, compressed or not.
+        /// Size of the response body on the wire, before any decompression, in bytes.
         pub size: _rt::Vec::<u64>,
-        /// Bytes of `arena` that hold this request's captured values: a JSON array with one element
-        /// for each of `template.capture`, null where there was none or no room; 0 = no answer, or nothing to capture.
+        /// Length of the request's captured values in `arena`; 0 = no response, or nothing to capture. The values are a JSON array
+        /// with one element per entry of `template.capture`. An element is null if the value was missing or exceeded the size limit.
         pub capture_len: _rt::Vec::<u32>,
         pub arena: _rt::Vec::<u8>,
-        /// Further columns; a missing one is zero for every request, unknown ones are to be ignored. Known:
-        /// `failure` (a text, empty for a success: `http` is a status outside 2xx, `timeout` no answer before the
-        /// deadline, so that nobody knows whether the server did it; `connection`, `http2-protocol`, `unknown`).
+        /// Additional columns. A missing column means zero for every request. Ignore unknown columns.
+        ///
+        /// - `failure` (text): empty on success, otherwise `http` (a status other than 2xx), `timeout` (no response before the
+        ///   deadline; the server may or may not have processed the request), `connection`, `http2-protocol` or `unknown`.
         pub extra: _rt::Vec::<Column>,
       }
       impl ::core::fmt::Debug for Outcomes {
@@ -7022,17 +7017,17 @@ pub mod exports {
         use super::super::super::super::_rt;
         #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
         #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-        /// What the host tells a benchmark about its run.
+        /// Information about the run, passed to `run`.
         #[derive(Clone, PartialEq)]
         pub struct RunContext {
           /// The value of the label `kperf-host.io/run`, unique to this run.
           pub run_id: _rt::String,
-          /// Seed of every random choice, below 2^53.
+          /// Seed for all randomness, below 2^53.
           pub seed: u64,
-          /// When the run started, in microseconds since 1970.
+          /// When the run started, in microseconds since the Unix epoch.
           pub start_unix_us: u64,
-          /// Nothing is to be created: say with `progress` and `report_finding` what would be. Changes, loads and programs are
-          /// `denied`.
+          /// True for a dry run: create nothing, and describe the planned work with `progress` and `report_finding`. Changes, loads and
+          /// programs are `denied`.
           pub dry_run: bool,
           /// Labels that the user gave the run.
           pub labels: _rt::Vec::<Label>,
@@ -7042,7 +7037,7 @@ pub mod exports {
             f.debug_struct("RunContext").field("run-id", &self.run_id).field("seed", &self.seed).field("start-unix-us", &self.start_unix_us).field("dry-run", &self.dry_run).field("labels", &self.labels).finish()
           }
         }
-        /// How it went, for the summary and the exit code.
+        /// The benchmark's result, which determines the summary and the exit code.
         #[derive(Clone, PartialEq)]
         pub struct Verdict {
           /// False ends the run with exit code 3.
@@ -7229,12 +7224,12 @@ pub mod exports {
       }
     } }
     pub trait Guest {
-      /// The grants that the plugin needs beyond its own namespaces, for `plugin inspect` and for the
-      /// hint in a denial, for example `list,watch:nodes`. Must not depend on anything.
+      /// Returns the grants that the plugin needs outside its own namespaces, for example `list,watch:nodes`. They are shown by
+      /// `plugin inspect` and in the hint of a denied call. The result must be constant.
       #[allow(async_fn_in_trait)]
       fn wanted_grants() -> _rt::Vec::<_rt::String>;
-      /// The whole benchmark, straight-line. `config` is JSON that has passed the plugin's schema. Whatever it
-      /// created is deleted afterwards by the host.
+      /// Runs the whole benchmark synchronously. `config` is JSON, validated against the plugin's schema. Afterwards, the host
+      /// deletes everything that the benchmark created.
       #[allow(async_fn_in_trait)]
       fn run(context: RunContext,config: _rt::String,) -> ::core::result::Result<Verdict,Failure>;
     }
@@ -7334,7 +7329,8 @@ pub mod core {
     _rt::cabi_dealloc(l6, l7, 1);
   } }
   pub trait Guest {
-    /// Must not depend on configuration, time or chance: the host may call it at any moment. Ends with a trap after 5 s.
+    /// Returns the plugin's metadata. The host may call it at any time, so the result must not depend on configuration, time or
+    /// randomness. Traps after 5 s.
     #[allow(async_fn_in_trait)]
     fn describe() -> PluginInfo;
   }
@@ -7365,12 +7361,12 @@ pub mod core {
 
 }
 pub mod report {
-  /// Turns a report into a format.
+  /// Converts reports to an output format.
   ///
-  /// Reports and intervals come as JSON, as `sdk/report/report-v1.schema.json` describes them. That schema only grows: pass
-  /// over fields that you do not know, and a plugin need not be built again for a new host.
+  /// Reports and intervals are JSON, as described by `sdk/report/report-v1.schema.json`. That schema only gains fields, so a plugin
+  /// that ignores unknown fields works with newer hosts without a rebuild.
   ///
-  /// Each call ends with a trap after 30 s, its waits for destinations included.
+  /// Each call traps after 30 s, including time spent waiting for destinations.
   #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
   pub mod exporter {
     #[used]
@@ -7381,16 +7377,16 @@ pub mod report {
     use super::super::super::super::_rt;
     #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
     #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-    /// What the host tells an exporter about its run.
+    /// Information about the run, passed to `begin`.
     #[derive(Clone, PartialEq)]
     pub struct BeginContext {
       /// Unique to this run.
       pub run_id: _rt::String,
-      /// The destination to use unless the configuration says otherwise. Always declared.
+      /// Name of the default destination, which is always declared.
       pub sink: _rt::String,
       /// `file`, `directory`, `stdout` or `http`.
       pub sink_kind: _rt::String,
-      /// Facts by name; unknown ones are to be ignored.
+      /// Additional metadata. Ignore unknown keys.
       pub labels: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for BeginContext {
@@ -7708,14 +7704,14 @@ pub unsafe fn __post_return_finish<T_: Guest>(arg0: *mut u8,) { unsafe {
   }
 } }
 pub trait Guest {
-  /// Before the first phase. `config` is JSON that has passed the plugin's schema.
+  /// Called before the first phase. `config` is JSON, validated against the plugin's schema.
   #[allow(async_fn_in_trait)]
   fn begin(context: BeginContext,config: _rt::String,) -> ::core::result::Result<(),Failure>;
-  /// While the run goes on: a JSON array of intervals. May be called never, or late with several.
+  /// Called during the run with a JSON array of intervals. Calls may be delayed and batched, or may not happen at all.
   #[allow(async_fn_in_trait)]
   fn intervals(batch: _rt::String,) -> ::core::result::Result<(),Failure>;
-  /// After the last phase, also when the run failed or was interrupted. One report; when runs are compared, first the
-  /// comparison, then the runs, of which each has the label `side`: `before` or `after`.
+  /// Called after the last phase, even if the run failed or was interrupted. `reports` normally holds one report. For a
+  /// comparison, it holds the comparison followed by the runs, each with the label `side` set to `before` or `after`.
   #[allow(async_fn_in_trait)]
   fn finish(reports: _rt::Vec::<_rt::String>,) -> ::core::result::Result<(),Failure>;
 }
@@ -7762,10 +7758,10 @@ static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7
 
 }
 pub mod tool {
-  /// A program that measures between two hosts, such as iperf3: how it is run, and what its output says.
+  /// An adapter for a program that measures the network between two hosts, such as iperf3.
   ///
-  /// A tool only knows. The host starts the commands (from its allow list, without a shell), bounds them, and hands back
-  /// what they wrote.
+  /// The plugin only builds commands and parses output. The host runs the commands (from its allowlist, without a shell), enforces
+  /// limits on them, and passes their output to the plugin.
   #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
   pub mod tool {
     #[used]
@@ -7776,14 +7772,14 @@ pub mod tool {
     use super::super::super::super::_rt;
     #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Failure;
     #[doc(hidden)] pub use super::super::super::super::kperf::core::vocabulary::Label;
-    /// A program with its arguments; never a line for a shell.
+    /// A program and its arguments. Never interpreted by a shell.
     #[derive(Clone, PartialEq)]
     pub struct Command {
-      /// Bare name, looked up in the path of the worker; must be on the worker's allow list.
+      /// Program name without a directory, looked up in the worker's `PATH`. Must be on the worker's allowlist.
       pub program: _rt::String,
-      /// Without the program.
+      /// Arguments, excluding the program name.
       pub arguments: _rt::Vec::<_rt::String>,
-      /// Variables to set, beside `LC_ALL=C`, which is always set.
+      /// Environment variables to set in addition to `LC_ALL=C`, which is always set.
       pub environment: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for Command {
@@ -7806,12 +7802,12 @@ pub mod tool {
         f.debug_struct("Port").field("number", &self.number).field("protocol", &self.protocol).field("purpose", &self.purpose).finish()
       }
     }
-    /// What a run is planned for.
+    /// Information about the run, passed to `plan`.
     #[derive(Clone, PartialEq)]
     pub struct PlanContext {
-      /// The server as the client is to call it: an IP address or a DNS name.
+      /// IP address or DNS name at which the client reaches the server.
       pub server_host: _rt::String,
-      /// Facts by name; unknown ones are to be ignored. None is known yet.
+      /// Additional metadata. Ignore unknown keys. None are defined yet.
       pub labels: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for PlanContext {
@@ -7819,27 +7815,27 @@ pub mod tool {
         f.debug_struct("PlanContext").field("server-host", &self.server_host).field("labels", &self.labels).finish()
       }
     }
-    /// A run of the benchmark between two hosts.
+    /// How to run the benchmark between two hosts.
     #[derive(Clone, PartialEq)]
     pub struct RunPlan {
-      /// Runs until it is stopped; one server may serve several clients, one after the other.
+      /// The server command, which runs until it is stopped. One server may serve several clients in sequence.
       pub server: Command,
-      /// Ends by itself; its output is what is parsed.
+      /// The client command, which exits on its own. Its output is passed to `parse`.
       pub client: Command,
-      /// Every port the server needs, for services and firewalls.
+      /// All ports that the server needs, for Services and firewalls.
       pub ports: _rt::Vec::<Port>,
-      /// How to know that the server can be used: `connect:PORT` (a TCP connection succeeds, and is closed at once),
-      /// `line:TEXT` (a line of its standard output contains the text), or empty: as soon as it has started.
+      /// The server's readiness check: `connect:PORT` (a TCP connection succeeds; it is closed immediately), `line:TEXT` (a line of
+      /// standard output contains the text), or empty (ready as soon as it starts).
       pub ready: _rt::String,
-      /// The client must be given at least this long: its test, its waits for the server, and a margin.
+      /// Minimum timeout for the client: the test duration, plus time spent waiting for the server, plus a margin.
       pub min_time_limit_ms: u64,
-      /// True if a server serves one client at a time.
+      /// True if the server handles only one client at a time.
       pub one_client_at_a_time: bool,
-      /// Why the two must not be in a service mesh; empty when they may.
+      /// The reason why client and server must not run in a service mesh; empty if they may.
       pub mesh_refused: _rt::String,
       /// The metric to show in tables, for example `bandwidth_bits_per_second`.
       pub main_metric: _rt::String,
-      /// Further facts by name; unknown ones are ignored.
+      /// Additional settings. The host ignores unknown keys.
       pub hints: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for RunPlan {
@@ -7847,24 +7843,24 @@ pub mod tool {
         f.debug_struct("RunPlan").field("server", &self.server).field("client", &self.client).field("ports", &self.ports).field("ready", &self.ready).field("min-time-limit-ms", &self.min_time_limit_ms).field("one-client-at-a-time", &self.one_client_at_a_time).field("mesh-refused", &self.mesh_refused).field("main-metric", &self.main_metric).field("hints", &self.hints).finish()
       }
     }
-    /// What a finished client left behind.
+    /// The output and exit status of a finished client.
     #[derive(Clone, PartialEq)]
     pub struct Output {
-      /// Its arguments, for what the output does not say itself; empty when they are not known.
+      /// The client's arguments, for settings that its output omits; empty if unknown.
       pub arguments: _rt::Vec::<_rt::String>,
-      /// At most 16 MiB. Both streams mixed where only one was kept. Bytes that are no UTF-8 are replaced.
+      /// Standard output, at most 16 MiB. Includes standard error if the streams were captured together. Invalid UTF-8 is replaced.
       pub stdout: _rt::String,
-      /// Standard error, where it was kept apart.
+      /// Standard error, if it was captured separately.
       pub stderr: _rt::String,
-      /// Absent when it did not exit by itself, or nobody knows.
+      /// Absent if the client did not exit on its own or the exit code is unknown.
       pub exit_code: ::core::option::Option<i32>,
-      /// The signal that ended it, such as `SIGTERM`; empty when none did.
+      /// The signal that terminated the client, such as `SIGTERM`; otherwise empty.
       pub signal: _rt::String,
-      /// True if it was ended at its time limit.
+      /// True if the client was terminated by its timeout.
       pub timed_out: bool,
-      /// True if some of the output was thrown away.
+      /// True if the output was truncated.
       pub clipped: bool,
-      /// Facts by name; unknown ones are to be ignored. None is known yet.
+      /// Additional metadata. Ignore unknown keys. None are defined yet.
       pub labels: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for Output {
@@ -7872,16 +7868,16 @@ pub mod tool {
         f.debug_struct("Output").field("arguments", &self.arguments).field("stdout", &self.stdout).field("stderr", &self.stderr).field("exit-code", &self.exit_code).field("signal", &self.signal).field("timed-out", &self.timed_out).field("clipped", &self.clipped).field("labels", &self.labels).finish()
       }
     }
-    /// One number that was measured.
+    /// A measured value.
     #[derive(Clone, PartialEq)]
     pub struct Reading {
-      /// Such as `bandwidth_bits_per_second`.
+      /// Metric name, such as `bandwidth_bits_per_second`.
       pub name: _rt::String,
-      /// In the base unit; finite and not negative.
+      /// The value in the base unit; finite and non-negative.
       pub value: f64,
       /// As in reports: `bits-per-second`, `bytes`, `seconds`, `per-second`, `count`, `ratio` or `percent`.
       pub unit: _rt::String,
-      /// What tells readings of one name apart.
+      /// Labels that distinguish readings with the same name.
       pub labels: _rt::Vec::<Label>,
     }
     impl ::core::fmt::Debug for Reading {
@@ -8505,16 +8501,16 @@ pub unsafe fn __post_return_parse<T_: Guest>(arg0: *mut u8,) { unsafe {
   }
 } }
 pub trait Guest {
-  /// Commands, ports and limits of a run. `config` is JSON that has passed the plugin's schema. Ends with a trap after 10 s,
-  /// as `parse` does.
+  /// Returns the commands, ports and timeout for a run. `config` is JSON, validated against the plugin's schema. Both `plan` and
+  /// `parse` trap after 10 s.
   #[allow(async_fn_in_trait)]
   fn plan(context: PlanContext,config: _rt::String,) -> ::core::result::Result<RunPlan,Failure>;
-  /// What a finished client measured: at least the main metric, or exactly one error. An output that is wrong, cut,
-  /// interleaved or hostile is an error, never a number; nothing is reported that was not measured.
+  /// Parses a finished client's output into readings, which include at least the main metric. Invalid, truncated, interleaved or
+  /// malicious output must produce a failure. Never report a value that was not measured.
   ///
-  /// The code of the failure says why there are no readings. Of several that fit, the first of these counts: `timed_out`,
-  /// `interrupted`, `connection_refused`, `server_busy`, `host_unresolved`, `connection_lost`, `usage`, `truncated`, `empty`,
-  /// `no_data`, `malformed`. Its message is the program's own words where it had any, in one line.
+  /// Failure codes, in order of precedence: `timed_out`, `interrupted`, `connection_refused`, `server_busy`, `host_unresolved`,
+  /// `connection_lost`, `usage`, `truncated`, `empty`, `no_data`, `malformed`. The failure message is a single line: the
+  /// program's own error message, if it printed one.
   #[allow(async_fn_in_trait)]
   fn parse(finished: Output,) -> ::core::result::Result<_rt::Vec::<Reading>,Failure>;
 }
@@ -8552,7 +8548,7 @@ static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 2
 
 }
 pub mod workload {
-  /// The hot path: a source of requests. The host decides when each is sent.
+  /// Produces requests. This is the hot path. The host decides when to send each request.
   #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
   pub mod generator {
     #[used]
@@ -8565,7 +8561,7 @@ pub mod workload {
     #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Template;
     #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::Batch;
     #[doc(hidden)] pub use super::super::super::super::kperf::workload::requests::OpenContext;
-    /// One stream of requests, owned by one shard.
+    /// A stream of requests, owned by one shard.
 
     #[derive(Debug)]
     #[repr(transparent)]
@@ -8707,7 +8703,7 @@ pub mod workload {
     }
     
     pub struct Opened {
-      /// 1 to 10 000 shapes.
+      /// 1 to 10,000 templates.
       pub templates: _rt::Vec::<Template>,
       pub requests: Source,
     }
@@ -9213,7 +9209,7 @@ pub unsafe fn __post_return_open<T_: Guest>(arg0: *mut u8,) { unsafe {
 } }
 pub trait Guest {
   type Source: GuestSource;
-  /// `config` is JSON that has passed the plugin's schema. Ends with a trap after 10 s.
+  /// Creates a source of requests. `config` is JSON, validated against the plugin's schema. Traps after 10 s.
   #[allow(async_fn_in_trait)]
   fn open(context: OpenContext,config: _rt::String,) -> ::core::result::Result<Opened,Failure>;
 }
@@ -9301,8 +9297,8 @@ pub trait GuestSource: wit_bindgen::rt::Resource {
   }
 
   
-  /// Up to `limit` requests. Cheap, and never waits: the host warns after 10 ms and traps after 250 ms.
-  /// An empty batch that is not `done` means "nothing now, ask again soon": after the next outcomes, or after 1 ms.
+  /// Returns up to `limit` requests. Must be fast and must not block: the host warns after 10 ms and traps after 250 ms. If the
+  /// batch is empty and not `done`, the host polls again after the next outcomes, or after 1 ms.
   #[allow(async_fn_in_trait)]
   fn next(&self,limit: u32,) -> ::core::result::Result<Batch,Failure>;
 }
@@ -9353,7 +9349,7 @@ static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 1
 
 }
 
-/// Optional export: a generator that depends on what came back.
+/// Optional export for generators that react to responses.
 #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
 pub mod feedback {
   #[used]
@@ -9514,8 +9510,8 @@ pub unsafe fn __post_return_observe<T_: Guest>(arg0: *mut u8,) { unsafe {
   }
 } }
 pub trait Guest {
-  /// Called after the fact and in batches, never between an answer and the next send. Its time is bounded as that of `next`. A
-  /// failure ends the phase, as one of `next` does.
+  /// Receives outcomes in batches, after a delay; never called between a response and the next send. It has the same time limits
+  /// as `next`, and a failure likewise ends the phase.
   #[allow(async_fn_in_trait)]
   fn observe(requests: SourceBorrow<'_>,results: Outcomes,) -> ::core::result::Result<(),Failure>;
 }
@@ -9544,7 +9540,7 @@ static mut _RET_AREA: _RetArea = _RetArea([::core::mem::MaybeUninit::uninit(); 7
 
 }
 
-/// Optional export: a generator that owns the arrival times (replay of a trace).
+/// Optional export for generators that schedule their own requests, for example to replay a trace.
 #[allow(dead_code, async_fn_in_trait, unused_imports, clippy::all)]
 pub mod arrivals {
   #[used]
@@ -9654,9 +9650,9 @@ pub unsafe fn __post_return_schedule<T_: Guest>(arg0: *mut u8,) { unsafe {
   }
 } }
 pub trait Guest {
-  /// Intended send times of the next requests, in nanoseconds from the start of the phase, below 2^53, ascending
-  /// over all calls: one for each request that `next` will return, in the same order. At most `limit`.
-  /// None means that there are no more; of a generator with `feedback`, "ask again after the next outcomes".
+  /// Returns up to `limit` scheduled send times, one for each request that `next` will return, in the same order. Times are in
+  /// nanoseconds since the start of the phase, below 2^53, and ascending across calls. An empty list ends the schedule. If the
+  /// generator exports `feedback`, the host instead polls again after the next outcomes.
   #[allow(async_fn_in_trait)]
   fn schedule(requests: SourceBorrow<'_>,limit: u32,) -> ::core::result::Result<_rt::Vec::<u64>,Failure>;
 }
