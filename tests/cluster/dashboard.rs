@@ -126,7 +126,7 @@ fn every_query_of_the_dashboard_has_an_answer() {
     for (title, expected) in [
         ("Requests", all),
         ("Failed", failed / all),
-        ("Missed limits", 1.0),
+        ("Failed thresholds", 1.0),
     ] {
         let (_, query) = queries.iter().find(|(panel, _)| panel == title).unwrap();
         for job in &jobs {
