@@ -1,18 +1,18 @@
-"""Applies the blocks of changes in the README of a plugin project, the working directory, as a reader would."""
+"""Applies the diff blocks in the README of the plugin project in the working directory."""
 
 import re
 import sys
 from pathlib import Path
 
 
-def side(hunk: str, left_out: str) -> str:
+def hunk_side(hunk: str, skip_prefix: str) -> str:
     """The lines of a hunk before it is applied, or after."""
-    return "".join(line[1:] + "\n" for line in hunk.splitlines() if not line.startswith(left_out))
+    return "".join(line[1:] + "\n" for line in hunk.splitlines() if not line.startswith(skip_prefix))
 
 
 def apply(path: Path, hunk: str) -> None:
     text = "\n" + (path.read_text() if path.exists() else "")
-    before, after = side(hunk, "+"), side(hunk, "-")
+    before, after = hunk_side(hunk, "+"), hunk_side(hunk, "-")
     if not before:
         text += "\n" + after
     elif text.count("\n" + before) == 1:

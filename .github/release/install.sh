@@ -1,10 +1,10 @@
 #!/bin/sh
-# Installs kperf-host @VERSION@ on Linux or macOS, if the download has the SHA-256 sum that stands in this script.
+# Installs kperf-host @VERSION@ on Linux or macOS, after verifying the download against the SHA-256 checksum in this script.
 #
 #   curl -fsSL https://github.com/@REPOSITORY@/releases/download/v@VERSION@/install.sh | sh
 #
-# KPERF_INSTALL_DIR is the folder for the binary [default: ~/.local/bin].
-# KPERF_INSTALL_FROM is the URL of a folder with the files of the release, such as a mirror [default: GitHub].
+# KPERF_INSTALL_DIR is the directory for the binary [default: ~/.local/bin].
+# KPERF_INSTALL_FROM is the URL of a directory with the files of the release, such as a mirror [default: GitHub].
 set -eu
 
 fail() {
@@ -24,7 +24,7 @@ download() {
   fi
 }
 
-sum_of() {
+checksum() {
   if has sha256sum; then
     sha256sum <"$1"
   elif has shasum; then
@@ -44,29 +44,29 @@ main() {
   esac
   name=kperf-host-@VERSION@-$target
   url=${KPERF_INSTALL_FROM:-https://github.com/@REPOSITORY@/releases/download/v@VERSION@}/$name.tar.gz
-  folder=${KPERF_INSTALL_DIR:-$HOME/.local/bin}
+  directory=${KPERF_INSTALL_DIR:-$HOME/.local/bin}
 
-  # In the same folder, so that the last step replaces an older binary at once, even a running one.
-  work=$(mkdir -p "$folder" && mktemp -d "$folder/.kperf-host.XXXXXX") ||
-    fail "cannot write to $folder; name another folder in KPERF_INSTALL_DIR"
+  # Use the same directory, so that the last step replaces an older binary atomically, even a running one.
+  work=$(mkdir -p "$directory" && mktemp -d "$directory/.kperf-host.XXXXXX") ||
+    fail "cannot write to $directory; set KPERF_INSTALL_DIR to another directory"
   trap 'rm -rf "$work"' EXIT
   trap 'exit 130' HUP INT TERM
 
   download "$url" "$work/archive" || fail "cannot download $url"
-  sum=$(sum_of "$work/archive")
+  sum=$(checksum "$work/archive")
   sum=${sum%% *}
-  [ "$sum" = "$expected" ] || fail "$url has the SHA-256 sum $sum instead of $expected: it is damaged, or was replaced"
+  [ "$sum" = "$expected" ] || fail "$url has the SHA-256 checksum $sum, expected $expected: the download is corrupt or was tampered with"
   # With -o, root does not keep the owner that the archive names.
   tar -xzof "$work/archive" -C "$work" "$name/kperf-host"
-  "$work/$name/kperf-host" --version >/dev/null || fail "the binary for $target does not run in $folder"
-  mv -f "$work/$name/kperf-host" "$folder/"
+  "$work/$name/kperf-host" --version >/dev/null || fail "the binary for $target does not run in $directory"
+  mv -f "$work/$name/kperf-host" "$directory/"
 
-  echo "kperf-host @VERSION@ is installed as $folder/kperf-host"
+  echo "kperf-host @VERSION@ is installed as $directory/kperf-host"
   case :$PATH: in
-    *:"$folder":*) ;;
-    *) echo "Add its folder to your PATH: export PATH=\"$folder:\$PATH\"" ;;
+    *:"$directory":*) ;;
+    *) echo "Add its directory to your PATH: export PATH=\"$directory:\$PATH\"" ;;
   esac
 }
 
-# On the last line, so that a download of this script that breaks off runs nothing.
+# Called on the last line, so that a truncated download of this script runs nothing.
 main

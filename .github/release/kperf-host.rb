@@ -1,4 +1,4 @@
-# For Homebrew, which takes it from a tap: a repository `homebrew-NAME` with this file in the folder `Formula`.
+# Homebrew formula. It belongs in the `Formula` directory of a tap (a repository named `homebrew-NAME`).
 class KperfHost < Formula
   desc "Benchmarks for Kubernetes API servers and clusters"
   homepage "https://github.com/@REPOSITORY@"

@@ -8,8 +8,8 @@ spec:
   homepage: https://github.com/@REPOSITORY@
   shortDescription: Benchmark API servers and clusters
   description: |
-    How much can this API server take, did a change make it slower, and what
-    breaks when everybody lists at once? To begin with, without a cluster:
+    Measures API server capacity, detects performance regressions and shows
+    the impact of LIST storms. To try it without a cluster:
     kubectl kperf run --plugin quorum_list.wasm --sim --total 1000
   platforms:
     - selector: {matchLabels: {os: linux, arch: amd64}}

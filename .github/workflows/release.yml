@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 makes the release of that version. Started by hand, this builds and tries everything, and publishes
+# A tag such as v0.1.0 releases that version. A manual run builds and tests everything, and publishes
 # nothing. See docs/releasing.md.
 name: release
 on:
@@ -22,7 +22,7 @@ jobs:
         uses: actions/checkout@v6
         with:
           persist-credentials: false
-      - name: See that the sources are ready for the tag
+      - name: Check that the sources are ready for the tag
         id: read
         env:
           TAG: ${{ github.event_name == 'push' && github.ref_name || '' }}
@@ -35,7 +35,7 @@ jobs:
     needs: version
     strategy:
       matrix:
-        # Each on a machine of its own kind, so that what is released has run.
+        # Build natively on each platform, so that every released binary has been run.
         include:
           - {target: x86_64-unknown-linux-musl, machine: ubuntu-24.04, build: zigbuild}
           - {target: aarch64-unknown-linux-musl, machine: ubuntu-24.04-arm, build: zigbuild}
@@ -54,7 +54,7 @@ jobs:
         run: |
           rustup toolchain install "$RUST" --profile minimal --no-self-update
           rustup default "$RUST"
-      - name: Install a C compiler for static binaries, and a builder of images
+      - name: Install a C compiler for static binaries, and buildah
         if: runner.os == 'Linux'
         run: |
           sudo pip install --break-system-packages cargo-zigbuild==0.24.1 ziglang==0.17.1
@@ -64,9 +64,9 @@ jobs:
         run: |
           rustup target add "$TARGET"
           cargo "$BUILD" --release --locked --package kperf-host --target "$TARGET"
-      - name: Try and pack the binary
+      - name: Test and archive the binary
         run: .github/release/archive "target/$TARGET/release/kperf-host" "$TARGET" out/dist
-      - name: Build and try the images
+      - name: Build and test the images
         if: runner.os == 'Linux'
         run: |
           for stage in kperf-host worker; do
@@ -107,7 +107,7 @@ jobs:
         with:
           path: out
           merge-multiple: true
-      - name: Add sums, install script, formula and krew manifest, and try the script
+      - name: Add checksums, install script, formula and krew manifest, and test the script
         run: |
           .github/release/complete "$GITHUB_REPOSITORY" out/dist >notes.md
           KPERF_INSTALL_FROM=file://$PWD/out/dist KPERF_INSTALL_DIR=$RUNNER_TEMP/bin sh out/dist/install.sh
@@ -118,9 +118,9 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
         run: |
-          # Names of images have no capitals.
+          # Image names must be lower case.
           image=ghcr.io/${GITHUB_REPOSITORY,,}
-          # Both buildah and the action for provenance read Docker's file of accounts.
+          # Both buildah and the action for provenance read Docker's credentials file.
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
           host=$(.github/release/push "docker://$image:$VERSION" out/kperf-host-*.oci)
           worker=$(.github/release/push "docker://$image-worker:$VERSION" out/worker-*.oci)
@@ -137,7 +137,7 @@ jobs:
           subject-digest: ${{ steps.images.outputs.host }}
           push-to-registry: true
           create-storage-record: false
-      - name: Sign the provenance of the workers' image
+      - name: Sign the provenance of the worker image
         uses: actions/attest@v4
         with:
           subject-name: ${{ steps.images.outputs.name }}-worker
@@ -150,7 +150,7 @@ jobs:
           IS_PRERELEASE: ${{ contains(needs.version.outputs.version, '-') }}
         run: gh release create "v$VERSION" --verify-tag --title "v$VERSION" --prerelease="$IS_PRERELEASE" --notes-file notes.md out/dist/*
 
-  # Last, because crates.io takes nothing back.
+  # Last, because publishing to crates.io cannot be undone.
   crates:
     needs: [version, release]
     runs-on: ubuntu-24.04

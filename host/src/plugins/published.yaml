@@ -1,2 +1,2 @@
 # Plugins that their authors have published, sorted by name. `kperf-host plugin search` reads this list. To add yours, see
-# "Sharing" in docs/plugins.md. An entry is no review of a plugin's code.
+# "Sharing" in docs/plugins.md. Listed plugins have not been reviewed.

@@ -1,5 +1,5 @@
-# What kwok plays, in its Stage language: nodes become ready and stay so, pods run, pods of Jobs complete, deleted pods
-# go; each at once. To the same effect as kwok's own "fast" stages, without which it does nothing.
+# kwok stages: nodes become and stay ready, pods run, Job pods complete and deleted pods are removed, all without delay.
+# Equivalent to kwok's own "fast" stages; kwok does nothing without stages.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata: {name: node-initialize}

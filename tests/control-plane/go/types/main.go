@@ -40,7 +40,7 @@ var kinds = []any{
 // The definition of each type by its name.
 var lines = map[string]string{}
 
-// A type as Go names it. The types it is made of get lines of their own.
+// Returns the Go name of a type. Its component types are printed on separate lines.
 func name(of reflect.Type) string {
 	switch {
 	// core/v1 has a type of this name too, with other numbers.

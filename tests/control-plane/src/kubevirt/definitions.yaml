@@ -1,5 +1,5 @@
-# The kinds of KubeVirt that its load generators make, without their schemas. As in KubeVirt, an instance has no
-# subresource `status`: who writes its status writes the instance.
+# The KubeVirt kinds that its load generators create, without schemas. As in KubeVirt, an instance has no `status`
+# subresource: a status update writes the whole instance.
 apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata: {name: virtualmachines.kubevirt.io}

@@ -1,5 +1,5 @@
-# What kwok plays of KubeVirt: an instance goes from phase to phase, each with its time as virt-controller writes it
-# (but finer: KubeVirt cuts to seconds), and a deleted one succeeds before it goes. No launcher pods.
+# kwok stages that simulate KubeVirt: an instance moves through its phases, each timestamped as by virt-controller
+# (KubeVirt truncates to seconds; these stages do not), and a deleted instance succeeds before it is removed. No launcher pods.
 apiVersion: kwok.x-k8s.io/v1alpha1
 kind: Stage
 metadata: {name: vmi-pending}
@@ -10,7 +10,7 @@ spec:
     - {key: .metadata.deletionTimestamp, operator: DoesNotExist}
     - {key: .status.phase, operator: DoesNotExist}
   steps:
-  # One patch: the news of a first of two would find an instance without a phase, and play this stage again.
+  # A single patch: with two, the first watch event would show an instance without a phase and trigger this stage again.
   - patch:
       type: merge
       template: |

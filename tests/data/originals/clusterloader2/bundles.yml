@@ -1,4 +1,4 @@
-# Which objects are made in several namespaces, in which order, and when do they go?
+# Checks which objects are created across namespaces, in which order, and when they are deleted.
 name: bundles
 namespace:
   number: 2

@@ -1,4 +1,4 @@
-# How fast do clients send if workers would be faster? A patch is two requests.
+# Checks the request rate when the client rate limit is the bottleneck. A patch takes two requests.
 name: clients
 tuningSets:
 - name: workers

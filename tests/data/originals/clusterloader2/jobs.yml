@@ -1,4 +1,4 @@
-# What is waited for, and what is measured, of jobs and their pods?
+# Checks the waits and measurements for Jobs and their pods.
 name: jobs
 tuningSets:
 - name: even

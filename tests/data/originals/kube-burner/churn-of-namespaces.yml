@@ -1,4 +1,4 @@
-# How does churn replace namespaces, and after which pauses?
+# Checks how churn replaces namespaces, and its delays.
 jobs:
 - name: churn
   namespace: churn

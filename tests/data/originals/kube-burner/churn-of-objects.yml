@@ -1,4 +1,4 @@
-# Which objects does churn replace, and when?
+# Checks which objects churn replaces, and when.
 jobs:
 - name: churn
   namespace: churn-objects

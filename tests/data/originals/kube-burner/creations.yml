@@ -1,4 +1,4 @@
-# How fast does a job create, and how are its objects named and labelled?
+# Checks a job's creation rate, and the names and labels of its objects.
 jobs:
 - name: create
   namespace: create

@@ -1,4 +1,4 @@
-# How fast does a job delete, and what is left?
+# Checks a job's deletion rate, and which objects remain.
 jobs:
 - name: make
   namespace: deletions

@@ -1,4 +1,4 @@
-# What is left with `gc: true`, of all jobs or of one?
+# Checks which objects remain with `gc: true`, set globally or for one job.
 global: {gc: false}
 jobs:
 - name: goes

@@ -1,4 +1,4 @@
-# In which order are groups created, and which are deleted again?
+# Checks the creation order of groups, and which groups are deleted.
 jobs:
 - name: groups
   namespace: groups

@@ -1,4 +1,4 @@
-# When do the programs of hooks run, and which are waited for?
+# Checks when hooks run, and which hooks are awaited.
 jobs:
 - name: first
   namespace: hooks

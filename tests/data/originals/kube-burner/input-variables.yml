@@ -1,4 +1,4 @@
-# What do templates make of variables, also of one named like a variable of kube-burner?
+# Checks how templates render input variables, including one named like a kube-burner variable.
 jobs:
 - name: variables
   namespace: variables

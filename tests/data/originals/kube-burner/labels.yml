@@ -1,4 +1,4 @@
-# Which labels and annotations do namespaces, objects and the pods of controllers get?
+# Checks the labels and annotations of namespaces, objects and controllers' pods.
 jobs:
 - name: labels
   namespace: labels

@@ -1,4 +1,4 @@
-# Does a job delete a namespace that the template of another job made? Where does an object with an empty namespace go?
+# Checks whether a job deletes a namespace created by another job's template, and where an object with an empty namespace is created.
 jobs:
 - name: first
   namespace: first

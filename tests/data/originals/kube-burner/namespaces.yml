@@ -1,4 +1,4 @@
-# Which namespaces are made for objects that need none, that name one, and that are made once?
+# Checks which namespaces are created for cluster-scoped objects, objects with a fixed namespace, and objects created once.
 jobs:
 - name: none-needed
   namespace: none-needed

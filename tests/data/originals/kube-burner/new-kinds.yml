@@ -1,4 +1,4 @@
-# May a job define a kind and create objects of it? May a file write a kind in lower case?
+# Checks that a job can define a kind and create objects of it, and whether kinds may be lower case.
 jobs:
 - name: define
   namespace: define

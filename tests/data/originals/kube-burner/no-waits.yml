@@ -1,4 +1,4 @@
-# What is not waited for with `wait: false` and `waitWhenFinished: false`?
+# Checks which waits `wait: false` and `waitWhenFinished: false` skip.
 jobs:
 - name: first
   namespace: no-waits

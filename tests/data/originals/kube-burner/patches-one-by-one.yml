@@ -1,4 +1,4 @@
-# In which order does a job patch with `executionMode: sequential`, and with which pauses?
+# Checks the patch order and delays with `executionMode: sequential`.
 jobs:
 - name: make
   namespace: one-by-one

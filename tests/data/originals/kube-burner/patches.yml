@@ -1,4 +1,4 @@
-# How fast does a job patch, with which types, and all rounds of one object or all objects in each round?
+# Checks a job's patch rate, patch types, and the order of objects and iterations.
 jobs:
 - name: make
   namespace: patches

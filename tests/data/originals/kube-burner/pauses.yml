@@ -1,4 +1,4 @@
-# How long is the pause between iterations, and after a job?
+# Checks the delays between iterations and after a job.
 jobs:
 - name: first
   namespace: pauses

@@ -1,4 +1,4 @@
-# What happens after a job whose pods never run?
+# Checks the behaviour after a job whose pods never run.
 jobs:
 - name: stuck
   namespace: stuck

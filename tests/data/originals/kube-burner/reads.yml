@@ -1,4 +1,4 @@
-# How fast does a job read, and in which order?
+# Checks a job's read rate and order.
 jobs:
 - name: make
   namespace: reads

@@ -1,4 +1,4 @@
-# Which iteration do objects see that are created every second time?
+# Checks the iteration number passed to objects that are created in every second iteration.
 jobs:
 - name: repeat
   namespace: repeat

@@ -1,4 +1,4 @@
-# How are the objects of a template with several documents made and labelled?
+# Checks how the objects of a multi-document template are created and labelled.
 jobs:
 - name: several
   namespace: several

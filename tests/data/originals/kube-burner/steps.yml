@@ -1,4 +1,4 @@
-# How many iterations does each step of a growing load have, and how long are the pauses?
+# Checks the iterations in each step of an incremental load, and the delays between steps.
 jobs:
 - name: steps
   namespace: steps

@@ -1,4 +1,4 @@
-# What does a job do with the namespace of the one before?
+# Checks how a job treats the previous job's namespace.
 jobs:
 - name: one
   namespace: shared

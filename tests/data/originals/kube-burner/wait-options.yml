@@ -1,4 +1,4 @@
-# Does a job wait for the status that its file names?
+# Checks whether a job waits for the configured status.
 jobs:
 - name: first
   namespace: wait-options

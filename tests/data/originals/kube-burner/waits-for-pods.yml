@@ -1,4 +1,4 @@
-# Does the next job wait for the pods of the one before?
+# Checks whether a job waits for the previous job's pods.
 jobs:
 - name: first
   namespace: first

@@ -1,4 +1,4 @@
-# Does a job wait for pods in other namespaces? And for its own, if their template names another job?
+# Checks whether a job waits for pods in other namespaces, and for its own pods if their template names another job.
 jobs:
 - {name: stuck, namespace: stuck, qps: 50, burst: 50, preLoadImages: false, waitWhenFinished: false, objects: [{objectTemplate: objects/stuck.yml}]}
 - name: next

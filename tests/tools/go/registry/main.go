@@ -1,4 +1,4 @@
-// A registry of the distribution project, with what the tests use of it: its own program also has the drivers of all clouds.
+// A minimal build of the distribution project's registry. The upstream binary also includes every cloud storage driver.
 package main
 
 import (

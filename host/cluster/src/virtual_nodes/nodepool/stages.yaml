@@ -366,7 +366,7 @@ spec:
     matchExpressions:
     - key: '.metadata.deletionTimestamp'
       operator: 'DoesNotExist'
-    # KWOK has this from v0.8.0: a pod that is over has no running container either.
+    # Backported from KWOK v0.8.0: a finished pod has no running container.
     - key: '.status.phase'
       operator: 'In'
       values:
