@@ -1,8 +1,8 @@
-//! Packs the table of relocations where the C library can read that. The binary is 2.7 MB smaller then.
+//! Enables packed relative relocations if glibc supports them, which makes the binary 2.7 MB smaller.
 
 use std::{env, process::Command};
 
-/// The first glibc that knows `DT_RELR`.
+/// The first glibc version that supports `DT_RELR`.
 const FIRST_GLIBC: (u32, u32) = (2, 36);
 
 fn main() {

@@ -1,9 +1,10 @@
-//! A benchmark run: target → plugin → clean-up → report → exporters → exit code.
+//! Runs a benchmark: target → plugin → cleanup → report → exporters → exit code.
 //!
-//! However the plugin ends (it returns, fails, traps, loops or is interrupted), its results are kept, and the objects that
-//! it created are deleted within a bounded time.
+//! However the plugin ends (it returns, fails, traps, loops or is interrupted), its results are preserved, and the
+//! objects that it created are deleted within a bounded time.
 //!
-//! Each interface that a benchmark imports has a file here of the same name.
+//! Each interface that a benchmark imports is implemented by the submodule of the same name; `background_load`
+//! implements `load`.
 
 mod board;
 mod clean_up;
@@ -61,33 +62,33 @@ use crate::{
     servers::{Observer, Sent},
 };
 
-/// Settings of a benchmark run beyond those of every [`Job`].
+/// The settings of a benchmark run, in addition to those of its [`Job`].
 pub struct Benchmark {
     pub plugin: Arc<Plugin>,
-    /// Has passed [`Plugin::resolve_config`].
+    /// Already validated by [`Plugin::resolve_config`].
     pub config: Value,
     /// Files that the plugin may read.
     pub files: Files,
-    /// True if the plugin came with the binary: its pods are those that the user's configuration describes, so the host
-    /// demands no Pod Security level of its own.
+    /// Whether the plugin is built in. A built-in plugin creates only the pods that the user's configuration describes,
+    /// so the host enforces no Pod Security level of its own.
     pub is_bundled: bool,
-    /// Leave the objects that the run created.
+    /// Whether to skip the cleanup and keep the objects that the run created.
     pub keep: bool,
-    /// Names of programs on this machine that the plugin may run.
+    /// Names of local programs that the plugin may run.
     pub programs: Vec<String>,
     pub dry_run: bool,
-    /// True if the dry run only validates, and prints no preview.
+    /// Whether the dry run only validates, without printing a preview.
     pub validate_only: bool,
     pub cleanup_timeout: Duration,
     pub pools: PoolPlacement,
-    /// Where loads come from; none = this process.
+    /// Where runner groups run. `None` means that this process sends the loads.
     pub runners: Option<Placement>,
-    /// For kperf's result beside the other outputs.
+    /// Writes a result in kperf's format in addition to the other outputs.
     pub kperf: Option<KperfResult>,
 }
 
 impl Benchmark {
-    /// Sends loads from this process, and deletes all that the run created.
+    /// Creates a benchmark that sends loads from this process and deletes every object that it creates.
     #[must_use]
     pub fn new(plugin: Arc<Plugin>, config: Value, files: Files, is_bundled: bool) -> Self {
         Self {
@@ -107,7 +108,7 @@ impl Benchmark {
     }
 }
 
-/// Fails only if nothing was run.
+/// Runs the benchmark. Returns an error only if nothing was run.
 pub fn run(
     mut job: Job,
     benchmark: Benchmark,
@@ -132,11 +133,11 @@ pub fn run(
     drop(setup);
 
     let end = waiter.wait(end::play(&host, &run, &stop));
-    // The objects in a simulator of this process end with the process.
+    // An in-process simulator loses its objects when the process exits.
     let cleaning = (!run.target.in_process_server()).then(|| CleanUp::of(&run.id));
     let groups_left = host.finish_loads(&waiter, live);
     let measured = epoch.elapsed();
-    // Before the clean-up, whose requests are not the benchmark's.
+    // Scrape before the cleanup, whose requests are not part of the benchmark.
     let server = observer.map_or_else(Default::default, |observer| {
         crate::servers::results(&observer.finish(&stop), &Sent::default())
     });
@@ -153,11 +154,11 @@ pub fn run(
     facts.environment.extend(host.server_version.clone());
     let mut whole = measured::report(&facts, &phases, results);
     if benchmark.kperf.as_ref().is_some_and(|it| !it.raw_data) {
-        // Only kperf's result, which lists errors one by one, needs every exchange.
+        // Only the kperf result needs the raw exchanges, because it lists every error.
         whole.phases.iter_mut().for_each(|phase| phase.raw = None);
     }
 
-    // The clean-up may take minutes, so save the results first.
+    // The cleanup may take minutes, so save the results first.
     let mut is_kperf_written = true;
     if let Some(kperf) = &benchmark.kperf {
         let cores = (&cores_before, &cores.now(&waiter));
@@ -177,9 +178,9 @@ pub fn run(
     drop(cleaning);
     whole.findings.splice(..0, host.reported.take_findings());
 
-    // The output of a dry run that fails is the reason alone.
+    // A failed dry run prints only the reason for the failure.
     run.job.summary_on_stderr |= benchmark.dry_run && !end.is_pass();
-    // After the clean-up, which gives Prometheus time to scrape the end of the run.
+    // Finish after the cleanup, which gives Prometheus time to scrape the end of the run.
     let mut finished = run.finish(whole, window, &circumstances, &stop, live);
     if !is_kperf_written && finished.exit == Exit::Success {
         finished.exit = Exit::Output;
@@ -193,7 +194,7 @@ pub fn run(
     Ok(finished)
 }
 
-/// True for a simulator that was started for this run.
+/// Returns whether the target is a simulator that was started for this run.
 fn is_own_simulator(run: &Run, benchmark: &Benchmark) -> bool {
     let placement = benchmark.runners.as_ref();
     run.target.in_process_server() || placement.is_some_and(Placement::is_simulator)
@@ -219,7 +220,7 @@ fn observe(run: &Run, benchmark: &Benchmark) -> Option<Observer> {
     Some(observer)
 }
 
-/// Asks API servers for their cores, which only kperf's result has.
+/// Scrapes the number of CPU cores of the API servers, which only the kperf result reports.
 struct CoresOfServers(Option<Scraper>);
 
 impl CoresOfServers {

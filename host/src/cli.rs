@@ -1,4 +1,5 @@
-//! Arguments as typed. Each command is a file below `cli/`: arguments → library call → output.
+//! The command-line interface. Each command has a module under `cli/` that parses arguments, calls the library and
+//! prints the output.
 #![allow(
     rustdoc::broken_intra_doc_links,
     rustdoc::invalid_html_tags,
@@ -52,15 +53,15 @@ pub mod vc;
 pub mod warmup;
 pub mod words;
 
-/// Benchmarks for Kubernetes API servers and clusters, with plugins as WebAssembly components.
+/// Benchmarks for Kubernetes API servers and clusters, extensible with WebAssembly plugins.
 #[derive(Debug, Parser)]
 #[command(name = "kperf-host", version, propagate_version = true, after_help = Exit::table())]
 pub struct Cli {
-    /// More log lines on stderr: -v debug, what plugins log and print among them, -vv trace, -vvv of libraries too.
-    /// kperf's levels are taken too: -v=2, -v=5, -v=10.
+    /// Increase log verbosity on stderr: -v debug (includes plugin logs and output), -vv trace, -vvv also libraries.
+    /// kperf's levels are accepted too: -v=2, -v=5, -v=10.
     #[arg(short, long, global = true, action = clap::ArgAction::Count)]
     pub verbose: u8,
-    /// No progress bar and no colours, also on a terminal.
+    /// Disable the progress bar and colours, even on a terminal.
     #[arg(long, global = true)]
     pub plain: bool,
     #[command(subcommand)]
@@ -69,62 +70,62 @@ pub struct Cli {
 
 #[derive(Debug, Subcommand)]
 pub enum Command {
-    /// Drive load with a plugin or a profile, or run a benchmark, and report what was measured.
+    /// Run a load test from a plugin or a profile, or run a benchmark, and report the results.
     Run(Box<run::RunArgs>),
-    /// Find the highest rate at which limits hold, and what gives in first.
+    /// Find the highest request rate at which all thresholds pass, and identify the bottleneck.
     Search(Box<search::SearchArgs>),
-    /// Run a scenario of kperf's, or a benchmark of your own, with kperf's output.
+    /// Run a kperf scenario or your own benchmark, with kperf-compatible output.
     Bench(bench::BenchArgs),
-    /// kperf's own commands, with kperf's flags and output.
+    /// kperf's runner commands, with kperf-compatible flags and output.
     Runner {
         #[command(subcommand)]
         command: runner::RunnerCommand,
     },
-    /// Check limits on what a Prometheus saw in a window of time.
+    /// Evaluate thresholds on Prometheus queries over a time window.
     Audit(Box<audit::AuditArgs>),
-    /// Runner groups: the same load from many pods, or from many processes of this machine, started together.
+    /// Manage runner groups: distributed load from many pods or local processes, with a synchronised start.
     #[command(name = "runnergroup", alias = "rg")]
     RunnerGroup(runner_group::RunnerGroupArgs),
-    /// Delete what an earlier run created and did not delete.
+    /// Delete leftover objects of an earlier run.
     Cleanup(cleanup::CleanupArgs),
-    /// Merge reports of shards, pods and days into one.
+    /// Merge reports from several shards, pods or runs into one.
     Merge(Box<merge::MergeArgs>),
-    /// Say what became worse or better from runs before a change to runs after it.
+    /// Compare runs before and after a change to detect regressions and improvements.
     Compare(Box<compare::CompareArgs>),
-    /// Network benchmarks by measuring programs such as iperf3.
+    /// Run network benchmarks with tools such as iperf3.
     Net {
         #[command(subcommand)]
         command: net::NetCommand,
     },
-    /// Virtual nodes, with kperf's flags.
+    /// Manage virtual nodes, with kperf-compatible flags.
     #[command(name = "virtualcluster", visible_alias = "vc")]
     Vc {
         #[command(subcommand)]
         command: vc::VcCommand,
     },
-    /// Fill a server with objects, with kperf's flags.
+    /// Populate a cluster with test objects, with kperf-compatible flags.
     Data {
         #[command(subcommand)]
         command: data::DataCommand,
     },
-    /// Warm up a managed control plane, so that it has scaled before you measure.
+    /// Warm up a managed control plane so that it scales up before you measure.
     Warmup(Box<warmup::WarmupArgs>),
-    /// Check files before they are run; needs no cluster.
+    /// Validate input files without running them; needs no cluster.
     Validate(validate::ValidateArgs),
-    /// List, inspect and start plugins.
+    /// List, inspect and create plugins.
     Plugin {
         #[command(subcommand)]
         command: plugin::PluginCommand,
     },
-    /// Serve the in-memory API server until Ctrl-C.
+    /// Run the simulator, an in-memory API server, until Ctrl-C.
     Sim(sim::SimArgs),
-    /// Print the completions of a shell.
+    /// Print a shell completion script.
     Completions(shell::CompletionsArgs),
-    /// Print the manual page, or write all of them.
+    /// Print the man page, or write the man pages of all commands.
     Man(shell::ManArgs),
 }
 
-/// Starts the log and runs the command.
+/// Initialises logging and runs the command.
 pub fn dispatch(cli: Cli) -> Result<Exit, Failed> {
     log::start(cli.verbose, cli.plain);
     let live = Live::new(cli.plain);
@@ -150,7 +151,7 @@ pub fn dispatch(cli: Cli) -> Result<Exit, Failed> {
     }
 }
 
-/// A number a second, from 0.
+/// Parses a non-negative rate per second.
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate.is_finite() && rate >= 0.0 => Ok(rate),

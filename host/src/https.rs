@@ -1,4 +1,4 @@
-//! HTTP beside the measured path, for exporters, Prometheus and registries.
+//! HTTP client for traffic that is not measured: exporters, Prometheus and registries.
 
 use std::{error::Error, io, sync::Arc, time::Duration};
 
@@ -22,18 +22,18 @@ const CONNECT_WITHIN: Duration = Duration::from_secs(10);
 
 pub(crate) type Https = Client<HttpsConnector<Dial>, Full<Bytes>>;
 
-/// Authorities whose certificates are accepted.
+/// The CAs that a client trusts.
 pub(crate) enum Trust {
-    /// The machine's authorities, and these. Heeds `SSL_CERT_FILE`. It takes a while to read the machine's.
+    /// The system's CAs, plus the given certificates. Respects `SSL_CERT_FILE`. Loading the system's CAs is slow.
     Machine(Vec<CertificateDer<'static>>),
     Authorities(RootCertStore),
     /// Accepts any certificate.
     Unverified,
-    /// Accepts no certificate, and so reads none of the machine's.
+    /// Accepts no certificate, so the system's CAs are not loaded.
     PlainHttp,
 }
 
-/// A client that keeps its connections. It opens the first with its first request.
+/// Creates a client with a connection pool. No connection is opened before the first request.
 pub(crate) fn connections(trust: Trust) -> Result<Https, String> {
     Ok(Client::builder(TokioExecutor::new()).build(connector(trust)?))
 }
@@ -67,7 +67,7 @@ fn connector(trust: Trust) -> Result<HttpsConnector<Dial>, String> {
 fn machine_roots(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, String> {
     let found = rustls_native_certs::load_native_certs();
     let mut roots = RootCertStore::empty();
-    // Some machines have certificates that cannot be parsed; ignore them.
+    // Some systems have certificates that cannot be parsed; ignore them.
     roots.add_parsable_certificates(found.certs.into_iter().chain(more));
     if roots.is_empty() {
         let why = found.errors.first().map(ToString::to_string);
@@ -77,7 +77,7 @@ fn machine_roots(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, St
     Ok(roots)
 }
 
-/// True if the server answered a TLS handshake with something else.
+/// Returns whether the server responded to a TLS handshake with data that is not TLS.
 pub(crate) fn speaks_no_tls(error: &(dyn Error + 'static)) -> bool {
     if let Some(rustls::Error::InvalidMessage(_)) = error.downcast_ref() {
         return true;
@@ -92,7 +92,7 @@ pub(crate) fn speaks_no_tls(error: &(dyn Error + 'static)) -> bool {
     }
 }
 
-/// For a body of `application/x-www-form-urlencoded`, or for the query of a URL.
+/// Encodes pairs for an `application/x-www-form-urlencoded` body or a URL query.
 pub(crate) fn form_encoded(form: &[(&str, String)]) -> String {
     let pairs = form
         .iter()
@@ -100,7 +100,7 @@ pub(crate) fn form_encoded(form: &[(&str, String)]) -> String {
     pairs.collect::<Vec<_>>().join("&")
 }
 
-/// Verifies no certificate, for flags such as `--prometheus-insecure-skip-tls-verify`.
+/// Accepts any certificate, for flags such as `--prometheus-insecure-skip-tls-verify`.
 #[derive(Debug)]
 struct AnyCertificate(Arc<CryptoProvider>);
 

@@ -1,4 +1,4 @@
-//! What people hand in: what a file is, load profiles, lengths of time.
+//! User input: file format detection, load profiles and durations.
 
 pub mod duration;
 pub mod profile;

@@ -1,24 +1,24 @@
 //! kperf-host: benchmarks for Kubernetes API servers and clusters.
 //!
-//! Each folder uses only those below it:
+//! The modules are layered: each uses only the modules below it.
 //!
-//! | folder | what it does |
+//! | module | responsibility |
 //! | --- | --- |
-//! | [`cli`] | the only place that knows flags; each command turns them into one call |
-//! | [`benchmark`] | what the host does for benchmark plugins; trying plugins out |
-//! | [`runner_group`], [`network`] | the same load from many runners; network benchmarks |
-//! | [`run`] | begin, what runs, finish: one start and one end for everything that is measured |
-//! | [`load`] | from a profile's specs to phases on connections |
-//! | [`output`] | exporters, their destinations, the live view |
-//! | [`servers`] | what API servers and Prometheus say of themselves |
-//! | [`input`] | what a file is; load profiles; lengths of time |
-//! | [`plugins`] | bundled, from files, from registries; locks; files that they may read |
-//! | [`https`] | HTTP beside the measured path |
-//! | [`terminal`] | all text for people |
-//! | [`process`] | exit codes, files that appear whole, waits for asynchronous work |
+//! | [`cli`] | the only module that knows flags; each command turns its flags into one library call |
+//! | [`benchmark`] | host services for benchmark plugins; plugin tests |
+//! | [`runner_group`], [`network`] | distributed load generation; network benchmarks |
+//! | [`run`] | the lifecycle that all measurements share: start, execute, finish |
+//! | [`driver`] | builds phases from a profile's specs and runs them on connections |
+//! | [`output`] | exporters, their destinations, live progress |
+//! | [`servers`] | metrics from API servers and Prometheus |
+//! | [`input`] | file format detection; load profiles; durations |
+//! | [`plugins`] | loading plugins (built-in, from files, from registries); lock files; file access for plugins |
+//! | [`https`] | HTTP client for requests that are not measured |
+//! | [`terminal`] | all human-readable output |
+//! | [`process`] | exit codes, atomic file writes, blocking on async work |
 //!
-//! `../README.md` follows three paths through the code.
-// A closed stderr must not end a run: `terminal::say` is for what is to be said.
+//! `../README.md` walks through three code paths.
+// `eprintln!` panics if stderr is closed, which must not end a run. Use `terminal::print_message` instead.
 #![cfg_attr(not(test), warn(clippy::print_stderr))]
 #![warn(clippy::disallowed_methods)]
 

@@ -1,4 +1,4 @@
-//! From the specs of a profile to phases on connections.
+//! The load driver: turns the specs of a profile into phases and runs them on the engine.
 
 pub mod access;
 pub mod first_look;

@@ -1,4 +1,4 @@
-//! Parse, run, print causes, exit.
+//! Entry point: parses the arguments, runs the command, and prints any error with its causes.
 
 use std::process::ExitCode;
 
@@ -9,7 +9,7 @@ use kperf_host::{
     terminal,
 };
 
-/// TLS allocates for every record: with bodies of 64 KiB this saves 5 to 10 % of the CPU (`compare cost`, with and without it).
+/// TLS allocates for every record. With 64 KiB bodies, mimalloc saves 5 to 10 % CPU (measured with `compare cost`).
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 

@@ -1,7 +1,7 @@
 //! Network benchmarks with tool plugins.
 //!
-//! [`Measurement`] (the document, for any place) → [`Prepared`] (plugins loaded, settings checked) → `kperf_network`
-//! (measures) → [`conclude`]: the report, the tables and the exit code.
+//! [`Measurement`] (the configuration, for local and cluster runs) → [`PreparedMeasurement`] (plugin loaded, settings
+//! validated) → `kperf_network` (measures) → [`conclude`] (report, tables and exit code).
 
 use std::time::SystemTime;
 
@@ -23,7 +23,7 @@ pub use measurement::{
 pub use progress::progress_line;
 pub use table::table;
 
-/// Lets the orchestrator use a tool plugin.
+/// Adapts a tool plugin to the orchestrator's `Tool` trait.
 pub struct PluginTool(pub runtime::Tool);
 
 impl net::Tool for PluginTool {
@@ -94,7 +94,8 @@ fn command(command: runtime::ToolCommand) -> net::Command {
     }
 }
 
-/// `server` is the place of the run. Results that are read from a file have no plugin.
+/// Builds the facts of a network run. `server` describes where it ran. `plugin` is `None` for results that are read
+/// from a file.
 pub fn facts(
     run_id: String,
     start: SystemTime,

@@ -1,4 +1,4 @@
-//! Where results go: exporters, their destinations, and the view of a run that goes on.
+//! Output of results: exporters, their destinations, and the live view of a run.
 
 pub mod export;
 pub mod live;

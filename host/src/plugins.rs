@@ -1,4 +1,4 @@
-//! From the name of a plugin to a loaded one.
+//! Resolves plugin names and loads the plugins.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -10,7 +10,7 @@ use anyhow::{Context as _, bail};
 use kperf_cluster::api::parcel::sha256;
 use kperf_runtime::{Limits, Plugin, Runtime, RuntimeConfig};
 
-/// Plugins of others are compiled and checked in child processes of this program: `main` calls this first.
+/// Third-party plugins are compiled and validated in child processes of this program, so `main` calls this first.
 pub use kperf_runtime::run_as_child;
 
 pub mod component;
@@ -26,32 +26,32 @@ use crate::{
     terminal::{self, closest::closest},
 };
 
-/// Finds and loads plugins, each component once.
+/// Resolves and loads plugins. Each component is loaded once.
 pub struct Plugins {
     runtime: Runtime,
     loaded: HashMap<String, Arc<Plugin>>,
-    /// Digests of bundled plugins.
+    /// Digests of the loaded built-in plugins.
     bundled: HashSet<String>,
 }
 
-/// A component that is not loaded yet.
+/// A component that has been resolved but not loaded.
 #[derive(Debug)]
 pub struct Found {
-    /// Path, bundled name or reference, for messages.
+    /// The path, built-in name or reference, for messages.
     pub label: String,
     pub bytes: Vec<u8>,
     pub bundled: bool,
-    /// Of a component from a registry: the reference by digest, which always leads to the same bytes.
+    /// For a component from a registry: the reference by digest, which always resolves to the same bytes.
     pub reference: Option<String>,
 }
 
 impl Plugins {
-    /// With usual limits, and the user's cache of compiled code.
+    /// Uses the default limits and the user's cache of compiled code.
     pub fn new() -> anyhow::Result<Self> {
         Self::with_limits(Limits::default())
     }
 
-    /// With usual limits but for the memory of each plugin.
+    /// Uses the default limits, except for the memory limit of each plugin.
     pub fn with_memory(mib: u64) -> anyhow::Result<Self> {
         Self::with_limits(Limits {
             memory_bytes: mib << 20,
@@ -78,7 +78,7 @@ impl Plugins {
         })
     }
 
-    /// Loads what `name` stands for; see [`find`].
+    /// Loads the plugin that `name` refers to; see [`resolve`].
     pub fn load(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
         if let Some(plugin) = self.loaded.get(name) {
             return Ok(Arc::clone(plugin));
@@ -106,34 +106,34 @@ impl Plugins {
     pub fn load_argument(&mut self, name: &str) -> anyhow::Result<Arc<Plugin>> {
         let plugin = self.load(name)?;
         let place = unpinned(name);
-        // Any other name selects a built-in plugin, whatever files there are.
+        // Any other name selects a built-in plugin, regardless of the files that exist.
         if place.contains('/') || place.ends_with(".wasm") {
             lock::check_argument(name, plugin.sha256())?;
         }
         Ok(plugin)
     }
 
-    /// Plugins that are not bundled need grants for what they ask of a server.
+    /// Plugins that are not built in need grants for their API requests.
     #[must_use]
     pub fn is_bundled(&self, plugin: &Plugin) -> bool {
         self.bundled.contains(plugin.sha256())
     }
 }
 
-/// Separates the name of a plugin from the digest that its component must have.
+/// Separates the name of a plugin from its expected digest.
 const PIN: &str = "@sha256:";
 
-/// Finds a component by the name that the user gave.
+/// Resolves a plugin name from the user to a component.
 ///
 /// | name | component |
 /// | --- | --- |
-/// | `quorum_list`, `quorum-list` | the bundled plugin, whatever files there are |
-/// | `quorum_list.wasm` | the file in the working directory; without one, the bundled plugin |
-/// | `./mine.wasm`, `folder/mine` | the file |
-/// | `oci://ghcr.io/acme/hot-pods:1.2` | from that registry |
+/// | `quorum_list`, `quorum-list` | the built-in plugin, even if a file has that name |
+/// | `quorum_list.wasm` | the file in the working directory if it exists, or else the built-in plugin |
+/// | `./mine.wasm`, `dir/mine` | the file |
+/// | `oci://ghcr.io/acme/hot-pods:1.2` | the component in that registry |
 ///
-/// `@sha256:` and a digest behind any of them refuse a component with another content. In a registry the digest is that of
-/// the manifest, as its tools have it.
+/// Any name can be followed by `@sha256:` and a digest; a component with different content is then rejected. For a
+/// registry, this is the digest of the manifest, as in other OCI tools.
 pub fn find(name: &str) -> anyhow::Result<Found> {
     if is_reference(name) {
         let reference: Reference = name.parse()?;
@@ -159,24 +159,24 @@ pub fn find(name: &str) -> anyhow::Result<Found> {
     Ok(found)
 }
 
-/// True for the name of a plugin in a registry.
+/// Returns whether `name` refers to a plugin in a registry.
 #[must_use]
 pub fn is_reference(name: &str) -> bool {
     name.starts_with(registry::SCHEME)
 }
 
-/// The name of a plugin whose component must have this SHA-256.
+/// Appends the expected SHA-256 digest to a plugin name.
 pub fn pinned(name: &str, digest: &str) -> String {
     let digest = digest.strip_prefix("sha256:").unwrap_or(digest);
     format!("{name}{PIN}{digest}")
 }
 
-/// The name without the digest behind it.
+/// Removes the digest from a plugin name.
 pub fn unpinned(name: &str) -> &str {
     name.split_once(PIN).map_or(name, |(place, _)| place)
 }
 
-/// Interfaces that a plugin exports, or imports: `kperf:workload/generator@0.1.0`, …
+/// The interfaces that a plugin exports or imports, such as `kperf:workload/generator@0.1.0`.
 pub fn interfaces(plugin: &Plugin, exported: bool) -> Vec<String> {
     let all = plugin.inspection().interfaces.iter();
     all.filter(|interface| interface.exported == exported)
@@ -239,7 +239,7 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
     )
 }
 
-/// Where there is /proc, this leads to the program even when its file was replaced or removed.
+/// The path of this program. Prefers `/proc/self/exe`, which works even if the file was replaced or removed.
 fn this_program() -> PathBuf {
     let link = PathBuf::from("/proc/self/exe");
     if link.exists() {
@@ -249,8 +249,9 @@ fn this_program() -> PathBuf {
     }
 }
 
-/// `$KPERF_CACHE_DIR`, which turns the cache off if it is empty; else `kperf-host/plugins` in `$XDG_CACHE_HOME` or `~/.cache`.
-/// Other programs write into those two folders, and compiled plugins must be changed by nobody else.
+/// Returns `$KPERF_CACHE_DIR`, where an empty value disables the cache. The default is `kperf-host/plugins` in
+/// `$XDG_CACHE_HOME` or `~/.cache`. Other programs write to those two directories, and must not be able to modify
+/// compiled plugins.
 fn cache_dir() -> Option<PathBuf> {
     if let Some(dir) = std::env::var_os("KPERF_CACHE_DIR") {
         return (!dir.is_empty()).then(|| PathBuf::from(dir));

@@ -1,4 +1,4 @@
-//! The process: exit codes, open files, files that it writes, waits for asynchronous work.
+//! Process-level helpers: exit codes, the open file limit, atomic file writes, and blocking on async work.
 
 pub mod exit;
 pub mod new_file;

@@ -1,10 +1,10 @@
-//! A run: one begin, then a load or a benchmark, then one finish.
+//! The lifecycle of a run: start, then a load or a benchmark, then finish.
 //!
 //! ```text
-//! begin: name, target, outputs → load | benchmark → finish: limits, answer, summary, outputs → exit code
+//! start: ID, target, outputs → load | benchmark → finish: thresholds, result, summary, outputs → exit code
 //! ```
 //!
-//! From the first request on no measurement is lost: whatever fails later, the report is built and delivered.
+//! Once the first request is sent, no measurement is lost: the report is built and exported even if a later step fails.
 
 mod begin;
 mod dry_run;

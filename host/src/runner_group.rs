@@ -1,14 +1,14 @@
-//! Runner groups: the same profile from many pods of a cluster, or from many processes of this machine, started
-//! together and merged into one report.
+//! Runner groups: many pods of a cluster, or many local processes, run the same profile. They start together, and their
+//! reports are merged.
 //!
 //! ```text
-//! SpecUri → GroupFile (profile) → prepare (checked, packed, rights derived) → Group
-//! Group → start_in_cluster | start_locally → Running → wait → Outcome (one merged report)
-//! in each pod or process: pod (unpack, connect, meet the others, run, deliver the report)
+//! SpecUri → GroupFile (profile) → prepare (validate, bundle, derive permissions) → Group
+//! Group → start_in_cluster | start_locally → RunningGroup → wait → GroupResult (one merged report)
+//! in each pod or process: pod (unpack, connect, wait for the others, run, deliver the report)
 //! ```
 //!
-//! `kperf_pods` knows what runners tell one another, and how their objects look. All functions here may be called
-//! from asynchronous code, but for [`prepare`], which compiles plugins, and [`pod`], which is a process of its own.
+//! `kperf_pods` defines the messages between runners and their Kubernetes objects. All functions here may be called
+//! from async code, except [`prepare`], which compiles plugins, and [`pod`], which is a separate process.
 
 mod local;
 mod needs;
@@ -26,7 +26,7 @@ pub use prepare::{Group, GroupOptions, prepare};
 pub use running::{Running, start_in_cluster};
 pub use uri::{SpecUri, SpecUriError};
 
-/// The text as the beginning of a Kubernetes name, or `by_default` if no letter is left.
+/// Converts text to a valid prefix of a Kubernetes name. Returns `fallback` if the text has no letter.
 pub(crate) fn as_name(text: &str, max_bytes: usize, by_default: &str) -> String {
     let text = text.to_lowercase();
     let name: String = text

@@ -1,16 +1,17 @@
-//! The API servers' side of a run, beside the client's.
+//! Server-side metrics of a run, which complement the client's measurements.
 //!
-//! Input: the target, and the client's measurements. Output: metrics of the report (`server_…`), a block of the
-//! summary, and findings where the two sides disagree.
+//! The inputs are the target and the client's measurements. The outputs are report metrics (`server_…`), a block of the
+//! summary, and findings for discrepancies between client and server.
 //!
 //! ```text
-//! observe (a thread: scrapes before, at intervals if asked, after) → measures (metrics of the report)
-//! classify → sent (the client's requests, in the server's words) ───┬→ disagree (findings)
-//!                                                         observe ─┘
+//! observer (a thread that scrapes /metrics) ─┬→ report_metrics
+//!                                            └─┐
+//! classify → client_requests ──────────────────┴→ discrepancies (findings)
 //! ```
 //!
-//! A scrape is one GET of `/metrics` from every instance. Unless the user wants intervals, there is one before the
-//! first phase and one after the last. No scrape, and no failure of one, changes how a run ends.
+//! A scrape is one GET of `/metrics` from every instance. There is one scrape before the first phase and one after the
+//! last, and periodic scrapes in between if the user requests them. Neither a scrape nor its failure changes the result
+//! of a run.
 
 pub mod classify;
 mod disagree;
@@ -27,14 +28,14 @@ use kperf_report::{self as report, Severity};
 pub use observe::{Observed, Observer, Point};
 pub use sent::Sent;
 
-/// When API servers are asked for their own numbers.
+/// When to scrape the metrics of the API servers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ServerMetrics {
     #[default]
     Off,
     /// Before and after the run, if the server allows it.
     Ends {
-        /// True if the user asked for it: then missing numbers are a warning.
+        /// Whether the user requested the metrics. If so, missing metrics cause a warning.
         asked: bool,
     },
     /// Before, after, and at intervals in between.
@@ -49,13 +50,13 @@ impl ServerMetrics {
 
 #[derive(Debug, Default)]
 pub struct ServerResults {
-    /// Called `server_…`.
+    /// Metrics named `server_…`.
     pub metrics: Vec<report::Metric>,
-    /// With codes `server/…`.
+    /// Findings with codes `server/…`.
     pub findings: Vec<report::Finding>,
 }
 
-/// Makes metrics of the server's numbers, and compares them with the client's as far as those are known.
+/// Converts the scrapes to report metrics, and compares them with the client's measurements where those are available.
 pub fn results(observed: &Observed, sent: &Sent) -> ServerResults {
     let mut findings = disagree::of_looks(observed);
     findings.extend(disagree::of_loads(observed, sent));
@@ -65,11 +66,11 @@ pub fn results(observed: &Observed, sent: &Sent) -> ServerResults {
     }
 }
 
-/// The servers' work between two scrapes, as metrics of the report.
+/// Converts the changes between two scrapes to report metrics.
 pub(crate) fn metrics(changes: Changes) -> Vec<report::Metric> {
     measures::metrics(&Observed {
         changes,
-        // Leaves out memory, which may be that of this process.
+        // Omits memory metrics, which may describe this process.
         in_process: true,
         ..Observed::default()
     })

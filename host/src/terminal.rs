@@ -1,15 +1,15 @@
-//! All text for people is printed here, on standard error and on standard output.
+//! Prints all human-readable text, on standard error and standard output.
 //!
-//! Plugins, servers, measuring programs and report files wrote much of it. Their text cannot steer the terminal, or
-//! pass for a line of this program:
+//! Much of this text comes from plugins, servers, measurement tools and report files. It is sanitised so that it cannot
+//! control the terminal or forge a line of this program:
 //!
-//! * control characters, and invisible ones that reorder text, are replaced;
-//! * nothing within a line of a [`kperf_text::Page`] can end the line;
-//! * all lines of a message but the first are indented;
-//! * a line begins with a word of ours or with a space, never with a name from outside;
-//! * commands for a CI job, which it would read in its log, are broken up.
+//! * control characters, and invisible characters that reorder text, are replaced;
+//! * text within a line of a [`kperf_text::Page`] cannot end the line;
+//! * all lines of a message after the first are indented;
+//! * a line starts with this program's own text or a space, never with an external name;
+//! * CI workflow commands, which a CI job would execute from its log, are neutralised.
 //!
-//! Data for programs is escaped in its own format, and goes to standard output unchanged.
+//! Machine-readable data is escaped by its own format, and is written to standard output unchanged.
 #![expect(
     clippy::disallowed_methods,
     reason = "this is what is to be used in their place"
@@ -33,7 +33,7 @@ use crate::process::exit::{Exit, Failed, OrExit as _};
 pub(crate) mod closest;
 pub mod full_screen;
 
-/// True if standard error may have bars and colours. `plain` and `NO_COLOR` forbid them.
+/// Returns whether standard error may show progress bars and colours. `plain` and `NO_COLOR` disable them.
 pub fn has_colours(plain: bool) -> bool {
     !plain && is_stderr_terminal() && std::env::var_os("NO_COLOR").is_none()
 }
@@ -43,8 +43,8 @@ pub fn is_stderr_terminal() -> bool {
     io::stderr().is_terminal()
 }
 
-/// Prints a message on standard error. `eprintln!` would panic once the reader is gone, as in `2>&1 | head -1`, and
-/// the panic would leave objects in the cluster.
+/// Prints a message on standard error. `eprintln!` would panic once the reader is gone, as in `2>&1 | head -1`, and the
+/// panic would leave objects in the cluster.
 pub fn say(text: impl fmt::Display) {
     let text = message(&text.to_string()) + "\n";
     write(text.as_bytes()).ok();
@@ -60,7 +60,7 @@ pub(crate) fn format_warning(text: impl fmt::Display) -> String {
     format!("{}: {text}", Severity::Warning)
 }
 
-/// Writes to standard error. While a picture fills the terminal, text is kept until the picture ends.
+/// Writes to standard error. In full-screen mode, the text is buffered until that mode ends.
 fn write(text: &[u8]) -> io::Result<()> {
     if full_screen::keep(&String::from_utf8_lossy(text)) {
         return Ok(());
@@ -68,7 +68,7 @@ fn write(text: &[u8]) -> io::Result<()> {
     io::stderr().write_all(text)
 }
 
-/// Writes lines of the log.
+/// The writer for log lines.
 #[derive(Debug)]
 pub struct Log;
 
@@ -83,8 +83,8 @@ impl io::Write for Log {
     }
 }
 
-/// Prints text for people: on standard output, or on standard error where standard output carries data. A closed pipe
-/// or terminal is no failure; a full disk is one.
+/// Prints human-readable text on standard output, or on standard error if standard output carries data. A closed pipe
+/// or terminal is not an error; a full disk is.
 pub fn print(text: &str, on_stderr: bool) -> Result<(), Failed> {
     let text = without_commands(&text::printable(text));
     if on_stderr {
@@ -94,8 +94,8 @@ pub fn print(text: &str, on_stderr: bool) -> Result<(), Failed> {
     unless_closed(io::stdout().write_all(text.as_bytes()))
 }
 
-/// Prints the summary of a measurement as [`report`] does. Its first paragraph is the answer. A terminal shows the
-/// answer last, next to the prompt.
+/// Prints the summary of a measurement like [`print_report`]. The first paragraph is the result. On a terminal, the
+/// result is moved to the end, next to the prompt.
 pub fn summary(text: &str, on_stderr: bool) -> bool {
     let is_terminal = if on_stderr {
         io::stderr().is_terminal()
@@ -122,8 +122,8 @@ fn answer_last(text: &str) -> String {
     }
 }
 
-/// Prints a result, and says what went wrong with printing. The result's own exit code may matter more, so this only
-/// returns false.
+/// Prints a result, and reports a write error on standard error. Returns false on failure instead of an error, because
+/// the result's own exit code may take precedence.
 pub fn report(text: &str, on_stderr: bool) -> bool {
     let printed = print(text, on_stderr);
     if let Err(failed) = &printed {
@@ -141,7 +141,8 @@ fn unless_closed(written: io::Result<()>) -> Result<(), Failed> {
     }
 }
 
-/// True if the reader of standard output is gone. A closed terminal answers writes with EIO, as a broken disk does.
+/// Returns whether the reader of standard output is gone. A closed terminal fails writes with EIO, as a broken disk
+/// does.
 fn is_closed(error: &io::Error) -> bool {
     let is_device = || {
         let stdout = io::stdout().as_fd().try_clone_to_owned()?;
@@ -152,7 +153,7 @@ fn is_closed(error: &io::Error) -> bool {
         || error.raw_os_error() == Some(libc::EIO) && is_device().unwrap_or(false)
 }
 
-/// Writes data for programs to standard output. A terminal gets it as text. A closed pipe is no failure.
+/// Writes machine-readable data to standard output, sanitised if that is a terminal. A closed pipe is not an error.
 pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), Failed> {
     let data = data.as_ref();
     let mut stdout = io::stdout().lock();
@@ -164,8 +165,8 @@ pub fn write_data(data: impl AsRef<[u8]>) -> Result<(), Failed> {
     unless_closed(written)
 }
 
-/// CI runners obey commands in logs, whoever printed them: GitHub's `##[set-output name=x]y` anywhere in a line and
-/// `::set-output name=x::y` at its start, Azure's `##vso[…]`.
+/// CI runners execute commands that appear in logs, whoever printed them: GitHub's `##[set-output name=x]y` anywhere in
+/// a line and `::set-output name=x::y` at its start, and Azure's `##vso[…]`.
 fn without_commands(text: &str) -> String {
     let text = text
         .replace("##[", "#\u{fffd}[")
@@ -180,7 +181,7 @@ fn without_commands(text: &str) -> String {
     lines.collect::<Vec<_>>().join("\n")
 }
 
-/// Indents further lines, so that they cannot pass for messages of their own.
+/// Sanitises a message, and indents all lines after the first so that they cannot be mistaken for separate messages.
 pub(crate) fn message(text: &str) -> String {
     let text = without_commands(&text::printable(text));
     let mut lines = text.trim_end().split('\n');

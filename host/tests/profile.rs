@@ -1,5 +1,7 @@
-//! Profiles as files: each `profiles/<case>.yaml` has its normal form, or what is wrong with it, beside it.
-//! `UPDATE_PROFILES=1 cargo test --release --workspace --test profile` writes what is found; read the difference before keeping it.
+//! Golden file tests: next to each `profiles/<case>.yaml` is its expected normal form (`.norm`) or its expected errors
+//! (`.err`).
+//! `UPDATE_PROFILES=1 cargo test --release --workspace --test profile` rewrites them; review the diff before committing
+//! it.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
@@ -23,7 +25,7 @@ fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/profiles")
 }
 
-/// What a case comes to: the extension of its file, and the text.
+/// Runs a case. Returns the extension and the content of its golden file.
 fn outcome(path: &Path) -> (&'static str, String) {
     let name = path.file_name().unwrap().to_str().unwrap();
     let lenient = name.ends_with(".lenient.yaml");
@@ -35,7 +37,7 @@ fn outcome(path: &Path) -> (&'static str, String) {
             .collect();
         let yaml = read.profile.to_yaml(&resolved).unwrap();
 
-        // The normal form is one: it reads as itself.
+        // The normal form must round-trip unchanged.
         let again = profile::parse(&yaml, path, false)?.profile;
         let again_resolved = again.resolve()?;
         let configs = |profile: &Profile| -> Vec<_> {
@@ -179,7 +181,7 @@ fn a_total_wins_over_a_duration_wherever_they_come_from() {
     }
 }
 
-/// What would cost all memory, or more than there are ports, is not begun.
+/// Values that would exhaust memory or ports are rejected before the run.
 #[test]
 fn too_many_connections_and_clients_are_refused() {
     let message = one_spec("conns: 4000000000, client: 4000000000,")
@@ -214,7 +216,7 @@ fn zeros_and_bad_rates_of_flags_are_refused() {
     ] {
         assert!(message.contains(says), "{message}");
     }
-    // Without a total, the duration of the file counts.
+    // Without a total, the duration from the file applies.
     let no_total = Spec {
         total: Some(0),
         ..Spec::default()
@@ -277,7 +279,7 @@ spec:
           - a
           - {0: x, \"a/b\": y}
 ";
-    // Keys that are numbers are refused in configurations.
+    // Numeric keys are rejected in configurations.
     assert!(profile::parse(text, Path::new("p.yaml"), false).is_err());
     let text = text.replace("0: x", "\"0\": x");
     let profile = profile::parse(&text, Path::new("p.yaml"), false)
@@ -290,13 +292,13 @@ spec:
             "/version",
             "p.yaml:6:9: spec.requests[0].staleList.version: is wrong",
         ),
-        // Under its newer name it is known to the plugin, under the older one it stands in the file.
+        // The plugin reports the current key name, but the file uses the legacy name.
         (
             0,
             "/selector",
             "p.yaml:7:9: spec.requests[0].staleList.seletor: is wrong",
         ),
-        // What is missing is reported where it should be.
+        // A missing key is reported at its parent.
         (
             0,
             "/resource",

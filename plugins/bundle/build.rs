@@ -1,13 +1,13 @@
-//! Builds the first-party plugins for `wasm32-wasip2` and writes what `src/lib.rs` embeds: the components, and
-//! the sources that `plugin new` hands out.
+//! Builds the built-in plugins for `wasm32-wasip2` and writes the files that `src/lib.rs` embeds: the components, and
+//! the sources that `plugin new` copies into projects.
 //!
-//! A plugin is any package in `plugins/` with a `cdylib`; it is bundled under `[package.metadata.kperf] name`, else
-//! under its package's name, and found by its `aliases` too. A package with `plugins` there holds several, as
-//! `plugins/lib/family` says. All are built by one cargo, which shares their dependencies, in a target folder of its own,
-//! which keeps it clear of the outer cargo's lock.
+//! A plugin is any package in `plugins/` with a `cdylib` target. It is bundled under `[package.metadata.kperf] name`,
+//! or else under its package name, and can also be found by its `aliases`. A package with a `plugins` key there
+//! contains several plugins; see `plugins/lib/family`. One cargo invocation builds all of them, so they share their
+//! dependencies. It uses a separate target directory to avoid the lock of the outer cargo.
 //!
-//! The package on crates.io brings the result along in `compiled`, and builds nothing. In the repository, `compiled` is a
-//! link to the copy that each build leaves in the target folder, and `cargo package` follows that link.
+//! The package on crates.io ships the output in `compiled` and builds nothing. In the repository, `compiled` is a
+//! symlink to the copy that each build leaves in the target directory, and `cargo package` follows that symlink.
 
 #[path = "build/name.rs"]
 mod name;
@@ -29,18 +29,18 @@ use serde_json::Value;
 
 type Result<T> = std::result::Result<T, Box<dyn Error>>;
 
-/// Contents by file name.
+/// File contents by file name.
 type Compiled = BTreeMap<String, Vec<u8>>;
 
 const PROFILE: &str = "plugin";
 
 struct Component {
     package: String,
-    /// Name, with `_`, and summary of each plugin in the component.
+    /// The name (in snake case) and summary of each plugin in the component.
     plugins: Vec<(String, String)>,
-    /// Other names of the plugin, with `_`.
+    /// Alternative names of the plugin, in snake case.
     aliases: Vec<String>,
-    /// Name of the file that cargo makes, without extension.
+    /// The name of the file that cargo produces, without its extension.
     library: String,
 }
 
@@ -48,7 +48,7 @@ fn main() -> ExitCode {
     match bundle() {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            // Printed here, because `main` would show a returned error as `Debug`, in one line.
+            // Print the error here, because `main` would print a returned error with `Debug`, on one line.
             eprintln!("{error}");
             ExitCode::FAILURE
         }
@@ -83,7 +83,7 @@ fn watch_sources(root: &Path) -> Result<()> {
     for entry in fs::read_dir(root.join("plugins"))? {
         paths.push(entry?.path());
     }
-    // The bundle's folder links to this script's output, which would start the script again.
+    // The bundle's directory links to this script's output, so watching it would rerun the script on every build.
     for path in paths.iter().filter(|path| !path.ends_with("bundle")) {
         println!("cargo::rerun-if-changed={}", path.display());
     }
@@ -133,7 +133,7 @@ fn compile(root: &Path, target_dir: &Path) -> Result<Compiled> {
     Ok(compiled)
 }
 
-/// A cargo for building the plugins, without the flags, wrappers and target of the cargo that runs this script.
+/// Returns a cargo command for building the plugins, without the flags, wrappers and target of the outer cargo.
 fn cargo(root: &Path) -> Result<Command> {
     let mut command = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command.current_dir(root);
@@ -230,7 +230,7 @@ fn discover(root: &Path) -> Result<Vec<Component>> {
     Ok(components)
 }
 
-/// Offset at which a component of several plugins has the name and summary of the chosen one.
+/// Returns the offset at which a multi-plugin component stores the name and summary of the selected plugin.
 fn text_at(wasm: &[u8], several: &[(String, String)]) -> Result<usize> {
     let is_long =
         |(name, summary): &&(String, String)| name.len() + summary.len() >= name::TEXT_BYTES;
@@ -262,8 +262,8 @@ fn build(root: &Path, target_dir: &Path, components: &[Component]) -> Result<()>
     Ok(())
 }
 
-/// The target folder, so that all profiles share the plugins: `out` is below `TARGET/PROFILE/build`.
-/// Do not look for `CACHEDIR.TAG`: cargo writes none into a target folder that already exists.
+/// Returns the target directory, so that all profiles share the plugins. `out_dir` is below `TARGET/PROFILE/build`.
+/// `CACHEDIR.TAG` cannot identify the directory, because cargo does not write it into one that already exists.
 fn target_root(out: &Path) -> &Path {
     let build = out.ancestors().find(|folder| folder.ends_with("build"));
     let target = build.and_then(|build| build.ancestors().nth(2));
@@ -293,7 +293,7 @@ fn read_folder(folder: &Path) -> Result<Compiled> {
     Ok(files)
 }
 
-/// Leaves exactly `files` in the folder. Does not touch a file that is up to date, because cargo goes by time stamps.
+/// Makes `dir` contain exactly `files`. Leaves up-to-date files untouched, because cargo compares timestamps.
 fn write_folder(folder: &Path, files: &Compiled) -> Result<()> {
     fs::create_dir_all(folder)?;
     for entry in fs::read_dir(folder)? {

@@ -1,4 +1,4 @@
-//! Ends the build before the host is compiled when components cannot be built.
+//! Fails the build before the host is compiled if the toolchain cannot build components.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -10,7 +10,7 @@ mod toolchain;
 fn main() -> ExitCode {
     println!("cargo::rerun-if-changed=src/lib.rs");
     println!("cargo::rerun-if-env-changed=RUSTUP_TOOLCHAIN");
-    // Build scripts run in the folder of their crate.
+    // Build scripts run in the directory of their crate.
     if !toolchain::is_in_repository(Path::new(".")) {
         return ExitCode::SUCCESS;
     }

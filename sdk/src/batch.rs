@@ -1,8 +1,8 @@
-//! Packs requests into columns.
+//! Batches of requests, which a generator fills and the host sends.
 //!
-//! Input: requests from a plugin's `next`, one after another. Output: the WIT record `batch`, in which each column is
-//! either as long as the batch, or empty if its value is zero for every request. All paths and bodies are stored back
-//! to back in one arena. Plugins never see the columns, and need no allocation for each request.
+//! A generator adds requests one at a time in `next`. The SDK packs them into the columnar WIT record `batch`: each
+//! column has one entry per request, or is empty if all its values are zero, and all paths and bodies are stored
+//! contiguously in one arena. Plugins do not see the columns, and need no allocation per request.
 
 use std::fmt::{self, Write as _};
 use std::time::Duration;
@@ -10,12 +10,12 @@ use std::time::Duration;
 use crate::bindings::kperf::workload::requests as wit;
 use crate::failure::Failure;
 
-/// Identifies a template. [`Templates::add`](crate::generator::Templates::add) returns it.
+/// Identifies a request template. Returned by [`Templates::add`](crate::generator::Templates::add).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TemplateId(pub(crate) u32);
 
 impl TemplateId {
-    /// The template's number, in the order in which templates were added, from 0.
+    /// Returns the zero-based index of the template, in the order in which templates were added.
     pub fn index(self) -> u32 {
         self.0
     }
@@ -30,7 +30,7 @@ impl<T: Copy + Default + PartialEq> Column<T> {
         Self(Vec::new())
     }
 
-    /// Sets the value of the newest request, number `index`.
+    /// Sets the value at `index`, which must be the most recently added request.
     #[inline]
     fn set(&mut self, index: usize, room: usize, value: T) {
         if value == T::default() && self.0.len() <= index {
@@ -53,7 +53,7 @@ impl<T: Copy + Default + PartialEq> Column<T> {
     }
 }
 
-/// A header that single requests set: all its values back to back, and the length of each.
+/// A per-request header: its concatenated values, and the length of each.
 #[derive(Debug)]
 struct OwnHeader {
     name: String,
@@ -61,7 +61,7 @@ struct OwnHeader {
     text: Vec<u8>,
 }
 
-/// The requests that a generator returns from one call of [`next`](crate::generator::Generator::next).
+/// The requests that a generator produces in one call to [`next`](crate::generator::Generator::next).
 #[derive(Debug)]
 pub struct Batch {
     limit: usize,
@@ -77,11 +77,11 @@ pub struct Batch {
     done: bool,
 }
 
-/// With this many bytes of paths and bodies, a batch takes no more requests.
+/// A batch is full once its paths and bodies reach this size.
 const ENOUGH_BYTES: usize = 1 << 20;
 
 impl Batch {
-    /// A batch for up to `limit` requests, with memory for `arena_bytes` of paths and bodies.
+    /// Creates a batch for up to `limit` requests, and preallocates `arena_bytes` for paths and bodies.
     pub(crate) fn new(limit: u32, arena_bytes: usize) -> Self {
         Self {
             limit: limit as usize,
@@ -98,29 +98,31 @@ impl Batch {
         }
     }
 
-    /// True if the batch takes another request: the host wants more, and paths and bodies are below 1 MiB so far. A
-    /// call has a time limit, which large bodies could exceed.
+    /// Returns `true` if the batch can take another request.
+    ///
+    /// A batch is full when it has as many requests as the host requested, after [`finish`](Self::finish), or when its
+    /// paths and bodies reach 1 MiB. The size limit keeps generators with large bodies within the time limit of a call.
     #[inline]
     pub fn has_room(&self) -> bool {
         self.count < self.limit && !self.done && self.arena.len() < ENOUGH_BYTES
     }
 
-    /// How many more requests the host wants in this batch.
+    /// Returns how many more requests the host accepts in this batch.
     pub fn room(&self) -> usize {
         self.limit.saturating_sub(self.count)
     }
 
-    /// How many requests the batch holds.
+    /// Returns the number of requests in the batch.
     pub fn len(&self) -> usize {
         self.count
     }
 
-    /// True if the batch holds no request yet.
+    /// Returns `true` if the batch has no requests.
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
 
-    /// Adds a request that is like its template, except for what is then set on the returned [`Request`].
+    /// Adds a request based on `template`. Use the returned [`Request`] to override parts of the template.
     #[inline]
     pub fn request(&mut self, template: TemplateId) -> Request<'_> {
         let index = self.count;
@@ -134,19 +136,19 @@ impl Batch {
         }
     }
 
-    /// Fills the batch with requests that are exactly like their template.
+    /// Fills the remaining capacity with unmodified copies of `template`.
     pub fn fill(&mut self, template: TemplateId) {
         while self.has_room() {
             self.request(template);
         }
     }
 
-    /// Says that the generator has nothing more to give after this batch.
+    /// Marks this batch as the generator's last.
     pub fn finish(&mut self) {
         self.done = true;
     }
 
-    /// Returns the columns. Fails if the plugin added more requests than the host asked for.
+    /// Converts the batch to its WIT record. Fails if the plugin added more requests than the host requested.
     pub(crate) fn into_wit(self) -> Result<wit::Batch, Failure> {
         if self.count > self.limit {
             let message = format!(
@@ -180,13 +182,13 @@ impl Batch {
     }
 }
 
-/// In a component all lengths fit, because its memory has 32-bit addresses. In native tests, larger ones are capped.
+/// Lengths always fit in a component, which has a 32-bit address space. In native tests, larger lengths saturate.
 #[inline]
 fn as_u32(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }
 
-/// The request that was added to a batch last. Whatever is not set here comes from its template.
+/// A builder for the most recently added request of a batch. Anything that is not set here comes from the template.
 #[derive(Debug)]
 pub struct Request<'a> {
     batch: &'a mut Batch,
@@ -196,7 +198,7 @@ pub struct Request<'a> {
 }
 
 impl Request<'_> {
-    /// Sets path and query, percent-encoded, from the root of the API server. Further calls append to them.
+    /// Sets the percent-encoded path and query, relative to the root of the API server. Repeated calls append.
     #[inline]
     pub fn path(mut self, path: impl Part) -> Self {
         let body_len = self.batch.arena.len() - self.body_start;
@@ -217,7 +219,7 @@ impl Request<'_> {
         self
     }
 
-    /// Sets the body. Further calls append to it.
+    /// Sets the body. Repeated calls append.
     #[inline]
     pub fn body(self, body: impl Part) -> Self {
         body.write(&mut self.batch.arena);
@@ -228,11 +230,10 @@ impl Request<'_> {
         self
     }
 
-    /// Sets a header of this request alone, such as `if-match`. Further calls with the same name append to its value.
+    /// Sets a header for this request only, such as `if-match`. Repeated calls with the same name append to the value.
     ///
-    /// If a header has only a few different values, set it in templates. Headers about the format of bodies and
-    /// answers, such as `content-type` and `accept`, can only be set there. The request's template must not have the
-    /// same header.
+    /// If a header has only a few distinct values, set it in templates instead. Content negotiation headers, such as
+    /// `content-type` and `accept`, can only be set in templates. The request's template must not set the same header.
     pub fn header(self, name: &str, value: impl Part) -> Self {
         let headers = &mut self.batch.headers;
         if !headers.iter().any(|header| header.name == name) {
@@ -252,7 +253,8 @@ impl Request<'_> {
         self
     }
 
-    /// Gives up after this time, in whole milliseconds, if that is earlier than the profile's own deadline.
+    /// Sets the timeout of this request, in whole milliseconds. It applies only if it is shorter than the profile's
+    /// deadline.
     #[inline]
     pub fn deadline(self, after: Duration) -> Self {
         let ms = u64::try_from(after.as_millis()).unwrap_or(u64::MAX).max(1);
@@ -260,7 +262,7 @@ impl Request<'_> {
         self
     }
 
-    /// Holds a watch for this time, in whole milliseconds, instead of the time in its template.
+    /// Sets how long a watch stays open, in whole milliseconds, overriding the duration in its template.
     #[inline]
     pub fn hold(self, time: Duration) -> Self {
         let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX).max(1);
@@ -268,7 +270,7 @@ impl Request<'_> {
         self
     }
 
-    /// Sets a number below 2^53 that comes back in the request's [`Outcome`](crate::generator::Outcome).
+    /// Sets a tag that is returned in the request's [`Outcome`](crate::generator::Outcome). It must be less than 2^53.
     #[inline]
     pub fn tag(self, tag: u64) -> Self {
         self.batch.tag.set(self.index, self.batch.limit, tag);
@@ -276,9 +278,10 @@ impl Request<'_> {
     }
 }
 
-/// A part of a path or a body: text, bytes, a number, `format_args!(…)`, random letters, or a tuple of these.
+/// A value that can be appended to a path, body or header: a string, bytes, an integer, `format_args!(…)`, random
+/// letters, or a tuple of these.
 pub trait Part {
-    /// Appends the part to `into`.
+    /// Appends this value to `buffer`.
     fn write(self, into: &mut Vec<u8>);
 }
 
@@ -311,7 +314,7 @@ impl Part for &Vec<u8> {
 }
 
 impl Part for u64 {
-    /// Writes the number in decimal. Rust's formatting would take several times as long in a component.
+    /// Writes the number in decimal. `std::fmt` would take several times as long in a component.
     #[inline]
     fn write(self, into: &mut Vec<u8>) {
         let mut digits = [b'0'; 20];
@@ -352,7 +355,8 @@ impl Part for fmt::Arguments<'_> {
                 Ok(())
             }
         }
-        // Fails only if a `Display` of the plugin does. Then the text ends where it failed.
+        // Fails only if one of the plugin's `Display` implementations fails. The output is then truncated at that
+        // point.
         let _ = Bytes(into).write_fmt(self);
     }
 }

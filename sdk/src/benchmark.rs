@@ -1,18 +1,20 @@
-//! Benchmarks do something to a cluster, and measure it.
+//! Benchmark plugins, which run a scenario on a cluster and measure it.
 //!
-//! A benchmark is straight-line code: create, wait, measure, delete. Input: the run's context and the configuration.
-//! Output: objects in the cluster for as long as the run lasts, and results in the report. The host keeps the pace,
-//! sends requests and retries them, watches objects and notes when things happen. Afterwards it deletes everything that
-//! was created, even if the benchmark fails or traps.
+//! A benchmark is sequential code: create objects, wait, measure, delete. It receives the run's context and its
+//! configuration, and adds its results to the report. The host paces, sends and retries the requests, watches objects
+//! and records timestamps. After the run, the host deletes every object that the benchmark created, even if the
+//! benchmark fails or traps.
+//!
+//! # Example
 //!
 //! ```
 //! use kperf_sdk::benchmark::prelude::*;
 //!
-//! /// What to create.
+//! /// The pods to create.
 //! #[derive(Deserialize, JsonSchema)]
 //! #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 //! struct Config {
-//!     /// How many pods.
+//!     /// Number of pods.
 //!     pods: u64,
 //! }
 //!
@@ -41,16 +43,18 @@
 //!         bulk.finish()?;
 //!         tracker.wait("running", config.pods, 60_000)?;
 //!         let startup = tracker.report_latency("startup", &[], "sent", "running", clock::RECEIVED)?;
-//!         Ok(Verdict::passed_if(startup.p99_ns < 5_000_000_000, "99 % of the pods ran within 5 s"))
+//!         Ok(Verdict::passed_if(startup.p99_ns < 5_000_000_000, "p99 pod startup latency must be below 5 s"))
 //!     }
 //! }
 //!
 //! kperf_sdk::export_benchmark!(PodsPerSecond, name = "pods_per_second", summary = "Starts pods.");
 //! ```
 //!
-//! The calls go to the host, and work only in a component: in native tests they panic. Put logic that needs no cluster
-//! into functions of its own, with unit tests, and test the whole benchmark against the simulator with
-//! `kperf-host run --sim`.
+//! # Testing
+//!
+//! The functions in this module call the host, so they work only in a component and panic in native tests. Move logic
+//! that needs no cluster into separate functions with unit tests, and test the whole benchmark against the simulator
+//! with `kperf-host run --sim`.
 
 use std::marker::PhantomData;
 
@@ -73,13 +77,15 @@ pub mod findings;
 
 /// The clocks from which latencies can be computed.
 pub mod clock {
-    /// When the host received each event. In nanoseconds, and the same clock for all events.
+    /// The time at which the host received each watch event. It has nanosecond resolution, and all events share one
+    /// clock.
     pub const RECEIVED: &str = "received";
-    /// The times that objects have in their own fields. Mostly in whole seconds, and from the clocks of the cluster.
+    /// The timestamps in the objects' own fields. Most have a resolution of one second, and they come from the
+    /// cluster's clocks.
     pub const API: &str = "api";
 }
 
-/// The names that most benchmarks need.
+/// The types and modules that most benchmarks need.
 pub mod prelude {
     #[doc(no_inline)]
     pub use super::cluster::{
@@ -105,31 +111,34 @@ pub mod prelude {
 use cluster::{Action, BulkOptions, BulkOutcome, Kind, Operation, Scope};
 use tracking::{Check, Milestone, TrackerOptions};
 
-/// A benchmark. Each run is one call of [`run`](Benchmark::run).
+/// A benchmark plugin. Each run is one call to [`run`](Benchmark::run).
 pub trait Benchmark: Sized + 'static {
-    /// Type of the configuration, from which its JSON Schema is derived; [`NoConfig`](crate::NoConfig) if there is
+    /// The plugin's configuration, from which its JSON Schema is derived. Use [`NoConfig`](crate::NoConfig) if there is
     /// none.
     type Config: DeserializeOwned + JsonSchema;
 
-    /// The configuration that is used when the user gives none. `None` stands for `{}`.
+    /// Returns the configuration to use if the user provides none. `None` means `{}`.
     fn default_config() -> Option<Value> {
         None
     }
 
-    /// Grants that the benchmark needs beyond the run's own namespaces, for example `list,watch:nodes`.
+    /// Returns the grants that the benchmark needs outside the run's own namespaces, for example `list,watch:nodes`.
     fn wanted_grants() -> Vec<String> {
         Vec::new()
     }
 
-    /// Runs the whole benchmark. If it returns an error, the run fails with it; results that were reported before are
-    /// kept.
+    /// Runs the benchmark and returns its result.
+    ///
+    /// # Errors
+    ///
+    /// An error fails the run. Results that were reported before the error remain in the report.
     fn run(context: RunContext, config: Self::Config) -> Result<Verdict, Failure>;
 }
 
 /// Exports a type that implements [`Benchmark`](crate::benchmark::Benchmark) as the component's plugin.
 ///
-/// `export_benchmark!(MyType)`, or `export_benchmark!(MyType, name = "my_name", summary = "…")` to replace those in
-/// `Cargo.toml`.
+/// Write `export_benchmark!(MyType)`. To override the name or summary from `Cargo.toml`, write
+/// `export_benchmark!(MyType, name = "my_name", summary = "…")`.
 #[macro_export]
 macro_rules! export_benchmark {
     ($plugin:ty $(, $key:ident = $value:expr)* $(,)?) => {
@@ -142,29 +151,30 @@ macro_rules! export_benchmark {
 }
 
 impl RunContext {
-    /// A unique name for something that this run creates: `prefix-` and the run's id.
+    /// Returns `<prefix>-<run ID>`, a name that is unique to this run.
     pub fn name(&self, prefix: &str) -> String {
         format!("{prefix}-{}", self.run_id)
     }
 
-    /// Value of the run's first label with this key.
+    /// Returns the value of the run's first label with this key.
     pub fn label(&self, key: &str) -> Option<&str> {
         find_label(&self.labels, key)
     }
 }
 
 impl Verdict {
-    /// The verdict that what was tested is good.
+    /// Creates a passing result.
     pub fn passed(message: impl Into<String>) -> Self {
         Self::passed_if(true, message)
     }
 
-    /// The verdict that what was tested is not good. If the test itself cannot be done, return a [`Failure`] instead.
+    /// Creates a failing result: the benchmark ran, but the system under test did not meet its criteria. If the
+    /// benchmark cannot run, return a [`Failure`] instead.
     pub fn failed(message: impl Into<String>) -> Self {
         Self::passed_if(false, message)
     }
 
-    /// [`passed`](Self::passed) or [`failed`](Self::failed), with the same message.
+    /// Creates a [passing](Self::passed) or [failing](Self::failed) result, with the same message in both cases.
     pub fn passed_if(passed: bool, message: impl Into<String>) -> Self {
         Self {
             passed,
@@ -174,7 +184,7 @@ impl Verdict {
 }
 
 impl Kind {
-    /// A kind of object, written as in manifests: `Kind::new("apps/v1", "Deployment")`.
+    /// Creates a kind from the `apiVersion` and `kind` of a manifest: `Kind::new("apps/v1", "Deployment")`.
     pub fn new(api_version: impl Into<String>, kind: impl Into<String>) -> Self {
         Self {
             api_version: api_version.into(),
@@ -184,7 +194,7 @@ impl Kind {
 }
 
 impl Scope {
-    /// All objects in one namespace.
+    /// Selects all objects in one namespace.
     pub fn namespace(name: impl Into<String>) -> Self {
         Self {
             namespace: name.into(),
@@ -192,7 +202,7 @@ impl Scope {
         }
     }
 
-    /// The objects in all namespaces, and cluster-scoped ones.
+    /// Selects the objects in all namespaces, and cluster-scoped objects.
     pub fn everywhere() -> Self {
         Self {
             namespace: String::new(),
@@ -201,14 +211,14 @@ impl Scope {
         }
     }
 
-    /// Only objects that this label selector matches.
+    /// Restricts the scope to objects that match a label selector.
     #[must_use]
     pub fn labels(mut self, selector: impl Into<String>) -> Self {
         self.label_selector = selector.into();
         self
     }
 
-    /// Only objects that this field selector matches.
+    /// Restricts the scope to objects that match a field selector.
     #[must_use]
     pub fn fields(mut self, selector: impl Into<String>) -> Self {
         self.field_selector = selector.into();
@@ -222,17 +232,17 @@ impl Operation {
         Self::manifest("create", manifest)
     }
 
-    /// Applies the manifest, with server-side apply.
+    /// Applies the manifest with server-side apply.
     pub fn apply(manifest: &Value) -> Self {
         Self::manifest("apply", manifest)
     }
 
-    /// Replaces an object by the one that the manifest describes.
+    /// Replaces an existing object with the manifest.
     pub fn update(manifest: &Value) -> Self {
         Self::manifest("update", manifest)
     }
 
-    /// Deletes an object. If the object is gone already, that is a success.
+    /// Deletes an object. Succeeds if the object does not exist.
     pub fn delete(of: Kind, namespace: impl Into<String>, name: impl Into<String>) -> Self {
         Self::about("delete", of, namespace, name)
     }
@@ -242,7 +252,7 @@ impl Operation {
         Self::about("get", of, namespace, name)
     }
 
-    /// Merges a patch into an object (RFC 7386).
+    /// Patches an object with a JSON merge patch (RFC 7386).
     pub fn merge_patch(
         of: Kind,
         namespace: impl Into<String>,
@@ -252,7 +262,7 @@ impl Operation {
         Self::patch(of, namespace, name, "merge", patch)
     }
 
-    /// Patches an object; `patch_type` is `merge`, `json` or `strategic`.
+    /// Patches an object. `patch_type` is `merge`, `json` or `strategic`.
     pub fn patch(
         of: Kind,
         namespace: impl Into<String>,
@@ -267,8 +277,7 @@ impl Operation {
         }
     }
 
-    /// Makes the operation act on a subresource, such as `scale`. `of`, `namespace` and `name` say which object the
-    /// subresource belongs to.
+    /// Targets a subresource, such as `scale`, of the object identified by `kind`, `namespace` and `name`.
     #[must_use]
     pub fn subresource(
         mut self,
@@ -284,7 +293,7 @@ impl Operation {
         self
     }
 
-    /// Evicts a pod, if its disruption budget allows that.
+    /// Evicts a pod through the Eviction API, subject to its PodDisruptionBudget.
     pub fn evict(namespace: impl Into<String>, name: impl Into<String>) -> Self {
         let (namespace, name) = (namespace.into(), name.into());
         let eviction = serde_json::json!({
@@ -295,7 +304,7 @@ impl Operation {
         Self::create(&eviction).subresource("eviction", Kind::new("v1", "Pod"), namespace, name)
     }
 
-    /// For a deletion: how many seconds the object may take to end, instead of its own grace period; 0 = end at once.
+    /// Overrides the grace period of a deletion, in seconds. 0 deletes the object immediately.
     #[must_use]
     pub fn grace_seconds(mut self, seconds: u32) -> Self {
         self.body = serde_json::json!({"gracePeriodSeconds": seconds}).to_string();
@@ -323,12 +332,12 @@ impl Operation {
 }
 
 impl Action {
-    /// An action with one operation.
+    /// Creates an action with one operation.
     pub fn of(operation: Operation) -> Self {
         Self::all(vec![operation])
     }
 
-    /// An action with several operations, which run one after another. The bulk's pace counts them as one.
+    /// Creates an action whose operations run sequentially. The rate of the bulk counts them as one action.
     pub fn all(operations: Vec<Operation>) -> Self {
         Self {
             at_ns: 0,
@@ -336,7 +345,7 @@ impl Action {
         }
     }
 
-    /// When to start the action, from the start of a bulk that is [scheduled](BulkOptions::scheduled).
+    /// Sets the start time of the action, in nanoseconds since the start of a [scheduled](BulkOptions::scheduled) bulk.
     #[must_use]
     pub fn at_ns(mut self, at_ns: u64) -> Self {
         self.at_ns = at_ns;
@@ -345,7 +354,7 @@ impl Action {
 }
 
 impl BulkOptions {
-    /// A bulk without a pace: it always runs `in_flight` actions at once.
+    /// Creates options for a closed-loop bulk: it has no rate limit, and runs `in_flight` actions concurrently.
     pub fn unpaced(name: impl Into<String>, in_flight: u32) -> Self {
         Self {
             name: name.into(),
@@ -357,8 +366,8 @@ impl BulkOptions {
         }
     }
 
-    /// A bulk with a fixed rate. It is an open loop: the start of each action is computed from its number, however long
-    /// the others take.
+    /// Creates options for an open-loop bulk with a fixed rate. The start time of each action depends only on its
+    /// index, not on how long other actions take.
     pub fn rate(name: impl Into<String>, rate_per_second: f64) -> Self {
         Self {
             rate_per_second,
@@ -366,7 +375,7 @@ impl BulkOptions {
         }
     }
 
-    /// A bulk in which each action has its own start time; see [`Action::at_ns`].
+    /// Creates options for a bulk in which each action has its own start time. See [`Action::at_ns`].
     pub fn scheduled(name: impl Into<String>) -> Self {
         Self {
             scheduled: true,
@@ -374,21 +383,21 @@ impl BulkOptions {
         }
     }
 
-    /// Number of actions that may be due at once at the start.
+    /// Sets how many actions may start together at the beginning of the bulk.
     #[must_use]
     pub fn burst(mut self, burst: u32) -> Self {
         self.burst = burst;
         self
     }
 
-    /// Maximum number of actions that run at once.
+    /// Sets the maximum number of concurrent actions.
     #[must_use]
     pub fn in_flight(mut self, in_flight: u32) -> Self {
         self.in_flight = in_flight;
         self
     }
 
-    /// Ends the bulk at the first operation that fails for good.
+    /// Stops the bulk at the first operation that fails permanently.
     #[must_use]
     pub fn stop_on_failure(mut self) -> Self {
         self.stop_on_failure = true;
@@ -397,8 +406,8 @@ impl BulkOptions {
 }
 
 impl BulkOutcome {
-    /// Successful operations per second; 0 if the bulk took no time. Unlike this, `achieved_rate` includes operations
-    /// that failed.
+    /// Returns the throughput of successful operations per second, or 0 if the bulk took no time. In contrast,
+    /// `achieved_rate` includes failed operations.
     pub fn succeeded_per_sec(&self) -> f64 {
         if self.length_ns == 0 {
             return 0.0;
@@ -408,13 +417,13 @@ impl BulkOutcome {
 }
 
 impl load::Outcome {
-    /// How the load ended; `None` if `ended` has an unknown value.
+    /// Returns how the load ended, or `None` if `ended` has an unknown value.
     #[must_use]
     pub fn end_state(&self) -> Option<EndState> {
         EndState::parse(&self.ended)
     }
 
-    /// True if the load ended as planned.
+    /// Returns `true` if the load ended as planned.
     #[must_use]
     pub fn is_completed(&self) -> bool {
         self.end_state() == Some(EndState::Completed)
@@ -422,7 +431,7 @@ impl load::Outcome {
 }
 
 impl Check {
-    /// A check with any [`op`](Self::op) and value.
+    /// Creates a check that compares the field at `path` with `value`, using any [`op`](Self::op).
     pub fn new(path: impl Into<String>, op: impl Into<String>, value: &Value) -> Self {
         Self {
             path: path.into(),
@@ -431,7 +440,7 @@ impl Check {
         }
     }
 
-    /// The field exists and is not null.
+    /// Checks that the field at `path` exists and is not null.
     pub fn exists(path: impl Into<String>) -> Self {
         Self {
             path: path.into(),
@@ -440,12 +449,12 @@ impl Check {
         }
     }
 
-    /// The field has this value.
+    /// Checks that the field at `path` equals `value`.
     pub fn equals(path: impl Into<String>, value: impl Into<Value>) -> Self {
         Self::new(path, "equals", &value.into())
     }
 
-    /// The field has one of these values.
+    /// Checks that the field at `path` equals one of `values`.
     pub fn one_of<V: Into<Value>>(
         path: impl Into<String>,
         values: impl IntoIterator<Item = V>,
@@ -457,13 +466,13 @@ impl Check {
         )
     }
 
-    /// The field is a number that is not below this one.
+    /// Checks that the field at `path` is a number greater than or equal to `value`.
     pub fn at_least(path: impl Into<String>, value: impl Into<Value>) -> Self {
         Self::new(path, "at-least", &value.into())
     }
 
-    /// The field is a number that is not below the one in the field `other`. If the field at `path` is absent, it
-    /// counts as 0.
+    /// Checks that the field at `path` is a number greater than or equal to the field at `other`. A missing field at
+    /// `path` counts as 0.
     pub fn at_least_field(path: impl Into<String>, other: impl Into<String>) -> Self {
         Self {
             path: path.into(),
@@ -472,14 +481,14 @@ impl Check {
         }
     }
 
-    /// The condition of this type has the status `True`.
+    /// Checks that the status condition of the given type, such as `Ready`, has the status `True`.
     pub fn condition(kind: &str) -> Self {
         Self::equals(format!("/status/conditions/[type={kind}]/status"), "True")
     }
 }
 
 impl Milestone {
-    /// A milestone that objects reach as soon as they are seen, unless checks are added.
+    /// Creates a milestone without checks, which an object reaches as soon as it is observed.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -489,21 +498,21 @@ impl Milestone {
         }
     }
 
-    /// Adds a check. The milestone is reached when all its checks hold.
+    /// Adds a check. An object reaches the milestone when all checks pass.
     #[must_use]
     pub fn when(mut self, check: Check) -> Self {
         self.checks.push(check);
         self
     }
 
-    /// Makes the deletion of the object reach the milestone.
+    /// Makes an object reach the milestone when it is deleted.
     #[must_use]
     pub fn on_deletion(mut self) -> Self {
         self.on_deletion = true;
         self
     }
 
-    /// Path of the field in which the object itself says when it reached the milestone.
+    /// Sets the path of the field that holds the object's own timestamp for this milestone. See [`clock::API`].
     #[must_use]
     pub fn api_time(mut self, path: impl Into<String>) -> Self {
         self.api_time = path.into();
@@ -512,7 +521,7 @@ impl Milestone {
 }
 
 impl TrackerOptions {
-    /// Options without any milestones.
+    /// Creates options for tracking objects of `kind` in `scope`, without any milestones.
     pub fn new(name: impl Into<String>, of: Kind, within: Scope) -> Self {
         Self {
             name: name.into(),
@@ -530,7 +539,7 @@ impl TrackerOptions {
         self
     }
 
-    /// Keeps the latest value of the field at this path, for each object.
+    /// Records the latest value of the field at `path` for each object.
     #[must_use]
     pub fn capture(mut self, path: impl Into<String>) -> Self {
         self.capture.push(path.into());

@@ -1,8 +1,8 @@
-//! The code that wit-bindgen generates from the packages in `wit/`, with one set of types for all worlds. It is kept in
-//! the repository, and `wit/check` updates it.
+//! The bindings that wit-bindgen generates from the packages in `wit/`, with one set of types for all worlds. They are
+//! checked into the repository, and `wit/check` updates them.
 //!
-//! Only the export macro makes a plugin a component of a certain world: it exports that world's interfaces, and places
-//! the type of the world in a custom section. The linker removes imports that a plugin does not call.
+//! The export macro determines the world of a plugin: it exports that world's interfaces, and places the type of the
+//! world in a custom section. The linker removes imports that the plugin does not call.
 #![allow(
     missing_docs,
     unsafe_code,
@@ -16,7 +16,7 @@
 
 include!("bindings/generated.rs");
 
-/// The types of the worlds, as encoded for custom sections.
+/// The encoded type of each world, for use in a custom section.
 pub mod sections {
     pub const GENERATOR: &[u8] = include_bytes!("bindings/generator.world");
     pub const REACTIVE_GENERATOR: &[u8] = include_bytes!("bindings/reactive-generator.world");

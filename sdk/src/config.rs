@@ -1,7 +1,8 @@
-//! Reads the configuration: JSON from the host becomes the plugin's own type, from which the JSON Schema is derived.
+//! Parses a plugin's configuration, and derives its JSON Schema.
 //!
-//! Input: the configuration as JSON, which the host has already checked against the schema. Output: a typed value, or a
-//! [`Failure`] with the code `invalid-config`, whose hint `key` names the place.
+//! The host validates the configuration against the schema and passes it to the plugin as JSON. If the JSON cannot be
+//! deserialised into the plugin's type, the result is a [`Failure`] with the code `invalid-config`, whose hint `key` is
+//! the path of the invalid value.
 
 use schemars::JsonSchema;
 use schemars::generate::SchemaSettings;
@@ -16,10 +17,10 @@ use crate::Failure;
 #[serde(deny_unknown_fields)]
 pub struct NoConfig {}
 
-/// The JSON Schema (2020-12) of `C`, with `default` at its root if there is one.
+/// Returns the JSON Schema (draft 2020-12) of `C`. If `default` is given, it becomes the default at the schema's root.
 ///
-/// `#[serde(deny_unknown_fields)]` becomes `additionalProperties: false`, doc comments become descriptions,
-/// `#[schemars(range(min = 1))]` and its like become rules.
+/// `#[serde(deny_unknown_fields)]` becomes `additionalProperties: false`, doc comments become descriptions, and
+/// attributes such as `#[schemars(range(min = 1))]` become validation keywords.
 pub fn schema<C: JsonSchema>(default: Option<Value>) -> Value {
     let mut schema = SchemaSettings::draft2020_12()
         .with(|settings| settings.inline_subschemas = true)
@@ -31,13 +32,17 @@ pub fn schema<C: JsonSchema>(default: Option<Value>) -> Value {
     schema.to_value()
 }
 
-/// Reads a configuration; an empty text means `{}`.
+/// Parses a configuration from JSON. An empty string is treated as `{}`.
+///
+/// # Errors
+///
+/// Fails with the code `invalid-config` if `json` is not a valid `C`.
 pub fn parse<C: DeserializeOwned>(json: &str) -> Result<C, Failure> {
     let json = if json.trim().is_empty() { "{}" } else { json };
     let mut deserializer = serde_json::Deserializer::from_str(json);
     let config = serde_path_to_error::deserialize(&mut deserializer).map_err(|error| {
         let key = error.path().to_string();
-        // `.` stands for the whole object. In that case the message itself names the key.
+        // The path `.` is the root object. In that case the message already names the key.
         if key == "." {
             return Failure::invalid_config("", error.inner().to_string());
         }

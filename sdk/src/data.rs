@@ -1,4 +1,4 @@
-//! Files that the user named for a generator, however long: a log to replay, a list of names.
+//! Streams data files of any size that the user provides to a generator, such as a log to replay or a list of names.
 
 use std::io::{BufRead, Error, Read, Result};
 
@@ -8,10 +8,10 @@ use crate::failure::Failure;
 #[cfg(not(target_arch = "wasm32"))]
 use crate::testing::host_data as host;
 
-/// A file that is read from beginning to end. Files compressed with gzip are decompressed.
+/// A data file that is read sequentially. Files compressed with gzip are decompressed transparently.
 ///
-/// The name is a path relative to the folder of `--files`. In tests, [`testing::file`](crate::testing::file) provides
-/// the file.
+/// The name of a file is its path relative to the `--files` directory. In tests,
+/// [`testing::file`](crate::testing::file) provides the contents.
 ///
 /// ```
 /// use std::io::BufRead as _;
@@ -23,17 +23,19 @@ use crate::testing::host_data as host;
 #[derive(Debug)]
 pub struct File {
     name: String,
-    /// Where the next page begins.
+    /// The offset of the next page.
     offset: u64,
     page: Vec<u8>,
-    /// Number of bytes of the page that were read already.
+    /// The number of bytes of the current page that have been consumed.
     used: usize,
 }
 
 impl File {
     /// Opens a file and reads its first page.
     ///
-    /// Failure codes: `denied`, `not-found`, `invalid`.
+    /// # Errors
+    ///
+    /// Fails with the code `denied`, `not-found` or `invalid`.
     pub fn open(name: &str) -> std::result::Result<Self, Failure> {
         let page = host::read(name, 0)?;
         Ok(Self {

@@ -1,8 +1,10 @@
-//! Exporters write reports in a certain format.
+//! Exporter plugins, which write reports in an output format.
 //!
-//! An exporter gets the [`Report`] of a run at its end and, if it wants them, intervals during the run. It writes to the
-//! destinations the user declared, through [`sink`](crate::sink). The host calls `begin`, then `intervals` any number of
-//! times, then `finish` once, even if the run failed or was interrupted.
+//! An exporter receives the [`Report`] at the end of a run, and optionally intervals during the run. It writes to the
+//! destinations that the user declared, through [`sink`](crate::sink). The host calls `begin`, then `intervals` zero or
+//! more times, then `finish` exactly once, even if the run failed or was interrupted.
+//!
+//! # Example
 //!
 //! ```
 //! use kperf_sdk::exporter::prelude::*;
@@ -41,7 +43,7 @@ use crate::failure::{Failure, find_label};
 use crate::identity::{Identity, describe};
 pub use kperf_report::{Interval, Report};
 
-/// The names that most exporters need.
+/// The types and modules that most exporters need.
 pub mod prelude {
     pub use super::{BeginContext, Exporter};
     pub use crate::config::NoConfig;
@@ -59,31 +61,34 @@ pub mod prelude {
     pub use std::io::Write;
 }
 
-/// An exporter. There is one value for each run and destination.
+/// An exporter plugin. There is one instance per run and destination.
 pub trait Exporter: Sized + 'static {
-    /// Type of the configuration, from which its JSON Schema is derived; [`NoConfig`](crate::NoConfig) if there is
+    /// The plugin's configuration, from which its JSON Schema is derived. Use [`NoConfig`](crate::NoConfig) if there is
     /// none.
     type Config: DeserializeOwned + JsonSchema;
 
-    /// The configuration that is used when the user gives none. `None` stands for `{}`.
+    /// Returns the configuration to use if the user provides none. `None` means `{}`.
     fn default_config() -> Option<serde_json::Value> {
         None
     }
 
-    /// Called before the first phase.
+    /// Creates the exporter. Called before the first phase.
     fn begin(context: BeginContext, config: Self::Config) -> Result<Self, Failure>;
 
-    /// Called while the run goes on. The host may never call it, or call it late with several intervals.
+    /// Receives interval measurements during the run. The host may never call this method, or may call it late with
+    /// several intervals. The default implementation ignores them.
     fn intervals(&mut self, batch: Vec<Interval>) -> Result<(), Failure> {
         let _ = batch;
         Ok(())
     }
 
-    /// Called after the last phase, even if the run failed or was interrupted.
+    /// Writes the report. Called after the last phase, even if the run failed or was interrupted.
     fn finish(self, report: Report) -> Result<(), Failure>;
 
-    /// Called instead of `finish` when runs are compared. Each run has two labels: `side` is `before` or `after`, and
-    /// `file` is its name, such as `after/1`. By default, an exporter writes the comparison like any report.
+    /// Writes a comparison of runs. Called instead of [`finish`](Self::finish) when runs are compared.
+    ///
+    /// Each report in `runs` has two labels: `side` is `before` or `after`, and `file` is its name, such as `after/1`.
+    /// The default implementation passes `comparison` to `finish`.
     fn compare(self, comparison: Report, runs: Vec<Report>) -> Result<(), Failure> {
         let _ = runs;
         self.finish(comparison)
@@ -92,8 +97,8 @@ pub trait Exporter: Sized + 'static {
 
 /// Exports a type that implements [`Exporter`] as the component's plugin.
 ///
-/// `export_exporter!(Json)`, or `export_exporter!(Json, name = "json", summary = "…")` to replace those in
-/// `Cargo.toml`.
+/// Write `export_exporter!(Json)`. To override the name or summary from `Cargo.toml`, write
+/// `export_exporter!(Json, name = "json", summary = "…")`.
 #[macro_export]
 macro_rules! export_exporter {
     ($plugin:ty $(, $key:ident = $value:expr)* $(,)?) => {
@@ -106,14 +111,13 @@ macro_rules! export_exporter {
 }
 
 impl BeginContext {
-    /// Value of the run's first label with this key.
+    /// Returns the value of the run's first label with this key.
     pub fn label(&self, key: &str) -> Option<&str> {
         find_label(&self.labels, key)
     }
 }
 
-/// Any exporter, whatever its type. A component has one instance, which is kept in a static, and statics cannot be
-/// generic.
+/// A type-erased [`Exporter`]. A component stores its single instance in a static, and statics cannot be generic.
 trait Running {
     fn intervals(&mut self, batch: Vec<Interval>) -> Result<(), Failure>;
     fn finish(self: Box<Self>, reports: Vec<Report>) -> Result<(), Failure>;
@@ -145,7 +149,7 @@ fn not_begun() -> Failure {
     )
 }
 
-// These two are not generic: the code that reads a report is compiled once here, not again for every exporter.
+// These two functions are not generic, so the report parser is compiled once here rather than for every exporter.
 
 fn read_intervals(batch: &str) -> Result<Vec<Interval>, Failure> {
     Ok(serde_json::from_str(batch)?)

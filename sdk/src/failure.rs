@@ -1,9 +1,10 @@
-//! Why a call failed. Plugin and host use the same type, so that `?` passes a failure of the host on to the user.
+//! The error type of plugin calls. Plugins and the host share it, so `?` propagates a host error to the user.
 
 pub use crate::bindings::kperf::core::vocabulary::{Failure, Label};
 
 impl Failure {
-    /// A failure with a code (a short lower-case slug, for example `unreachable`) and one sentence for the user.
+    /// Creates a failure. `code` is a short lower-case identifier, such as `unreachable`, and `message` is one sentence
+    /// for the user.
     pub fn new(code: impl Into<String>, message: impl Into<String>) -> Self {
         Self {
             code: code.into(),
@@ -12,12 +13,13 @@ impl Failure {
         }
     }
 
-    /// An error in a configuration that its schema accepts. `key` names the place.
+    /// Creates an `invalid-config` failure for an error that the schema cannot detect. `key` is the path of the invalid
+    /// value.
     pub fn invalid_config(key: impl Into<String>, message: impl Into<String>) -> Self {
         Self::new("invalid-config", message).hint("key", key)
     }
 
-    /// Adds a hint, such as what to do next, or a fact that helps.
+    /// Adds a key-value hint, such as a suggested fix or additional context.
     #[must_use]
     pub fn hint(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
         self.hints.push(Label {
@@ -27,13 +29,13 @@ impl Failure {
         self
     }
 
-    /// Value of the first hint with this key.
+    /// Returns the value of the first hint with this key.
     pub fn find_hint(&self, key: &str) -> Option<&str> {
         find_label(&self.hints, key)
     }
 }
 
-/// The value of the first label with this key.
+/// Returns the value of the first label with this key.
 pub fn find_label<'a>(labels: &'a [Label], key: &str) -> Option<&'a str> {
     labels
         .iter()

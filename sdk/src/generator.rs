@@ -1,8 +1,11 @@
-//! Generators decide which requests to send. The host decides when, sends them, and measures the answers.
+//! Generator plugins, which decide which requests to send. The host schedules and sends the requests, and measures the
+//! responses.
 //!
-//! Input: seed, shard and configuration at `open`, and for a reactive generator the outcomes of its requests. Output:
-//! templates once, then batches of requests. Each shard has its own generator, and generators share nothing. Use
-//! [`OpenContext::random`] for all random choices, so that a run can be repeated.
+//! In [`open`](Generator::open), a generator receives its seed, shard and configuration, and declares its request
+//! templates. It then produces batches of requests. A [`ReactiveGenerator`] also receives the outcomes of its requests.
+//!
+//! Each shard (load generator thread) has its own instance, and instances share no state. Use [`OpenContext::random`]
+//! for all random choices, so that runs are reproducible.
 
 use std::cell::RefCell;
 use std::marker::PhantomData;
@@ -26,7 +29,7 @@ mod template;
 pub use outcomes::{Outcome, Outcomes};
 pub use template::Templates;
 
-/// The names that most generators need.
+/// The types that most generators need.
 pub mod prelude {
     pub use super::{
         Batch, Generator, OpenContext, Outcome, Outcomes, Part, ReactiveGenerator, ReplayGenerator,
@@ -43,37 +46,40 @@ pub mod prelude {
     pub use serde_json::{self, Value, json};
 }
 
-/// A generator of requests. Each shard has its own.
+/// A plugin that generates requests. Each shard has its own instance.
 pub trait Generator: Sized + 'static {
-    /// Type of the configuration, from which its JSON Schema is derived; [`NoConfig`](crate::NoConfig) if there is
+    /// The plugin's configuration, from which its JSON Schema is derived. Use [`NoConfig`](crate::NoConfig) if there is
     /// none.
     type Config: DeserializeOwned + JsonSchema;
 
-    /// The configuration that is used when the user gives none. `None` stands for `{}`.
+    /// Returns the configuration to use if the user provides none. `None` means `{}`.
     fn default_config() -> Option<serde_json::Value> {
         None
     }
 
-    /// Opens the generator of one shard, and declares the templates of its requests.
+    /// Creates the generator for one shard, and declares the templates of its requests.
     fn open(
         context: &OpenContext,
         config: Self::Config,
         templates: &mut Templates,
     ) -> Result<Self, Failure>;
 
-    /// Adds requests while the batch has room. Must be fast, and must not wait.
+    /// Adds requests to `batch` while [`Batch::has_room`] is `true`. This method must be fast and must not block.
     ///
-    /// If a generator adds none, the host asks again after the next outcomes. When there are no more requests, call
-    /// [`Batch::finish`].
+    /// If it adds no requests, the host calls it again after the next outcomes. Call [`Batch::finish`] when there are
+    /// no more requests.
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure>;
 }
 
-/// A generator that learns the outcomes of its requests. Export it with `export_generator!(MyType: ReactiveGenerator)`.
+/// A generator that receives the outcomes of its requests. Export it with
+/// `export_generator!(MyType: ReactiveGenerator)`.
+///
+/// # Example
 ///
 /// ```
 /// use kperf_sdk::generator::prelude::*;
 ///
-/// /// Reads a list page by page, again and again.
+/// /// Repeatedly reads a paginated list.
 /// struct Pages { list: TemplateId, next: Option<String> }
 ///
 /// impl Generator for Pages {
@@ -98,7 +104,7 @@ pub trait Generator: Sized + 'static {
 /// impl ReactiveGenerator for Pages {
 ///     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure> {
 ///         for outcome in outcomes.iter() {
-///             // A server that has forgotten the page says so (410), with a token to go on with.
+///             // If the continue token has expired, the 410 response contains a new one.
 ///             self.next = Some(outcome.value(0).as_str().unwrap_or_default().to_owned());
 ///         }
 ///         Ok(())
@@ -115,18 +121,20 @@ pub trait Generator: Sized + 'static {
 /// assert_eq!(second[0].path, "/api/v1/pods?limit=500&continue=abc");
 /// ```
 pub trait ReactiveGenerator: Generator {
-    /// Receives the outcomes of earlier requests. The host calls this later and in batches, never between an answer and
-    /// the next send.
+    /// Receives the outcomes of earlier requests. The host delivers them asynchronously and in batches, never between a
+    /// response and the next send.
     fn observe(&mut self, outcomes: &Outcomes) -> Result<(), Failure>;
 }
 
-/// A generator that decides when its requests are sent. Export it with `export_generator!(MyType: ReplayGenerator)`, or
-/// with `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)` if it learns the outcomes, too.
+/// A generator that schedules its own requests. Export it with `export_generator!(MyType: ReplayGenerator)`, or with
+/// `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)` if it also receives outcomes.
+///
+/// # Example
 ///
 /// ```
 /// use kperf_sdk::generator::prelude::*;
 ///
-/// /// Two requests, then a pause of a second, for ever.
+/// /// Sends two requests at the start of every second.
 /// struct Pairs { get: TemplateId, scheduled: u64 }
 ///
 /// impl Generator for Pairs {
@@ -158,22 +166,26 @@ pub trait ReactiveGenerator: Generator {
 /// assert_eq!(opened.schedule(1).unwrap(), [1_000_000_000]);
 /// ```
 pub trait ReplayGenerator: Generator {
-    /// Returns when to send the next requests, in nanoseconds from the start of the phase: at most `limit` times, one
-    /// for each request that `next` will return, in the same order. The times must ascend over all calls.
+    /// Returns the send times of the next requests, in nanoseconds since the start of the phase.
     ///
-    /// An empty list means that there are no more requests. From a [`ReactiveGenerator`] it means "ask again after the
-    /// next outcomes".
+    /// Return at most `limit` times: one for each request that `next` will produce, in the same order. The times must
+    /// be in ascending order across all calls.
     ///
-    /// One thread sends all of them. For more, let each of [`OpenContext::shards`] give its own part, and say so in the
-    /// schema: `#[schemars(extend("x-shares-schedule" = true))]`.
+    /// An empty list means that there are no more requests. For a [`ReactiveGenerator`], it means that the host should
+    /// call again after the next outcomes.
+    ///
+    /// By default, one thread sends all requests. To use more, make each of the [`OpenContext::shards`] return its own
+    /// part of the schedule, and declare this in the schema with `#[schemars(extend("x-shares-schedule" = true))]`.
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, Failure>;
 }
 
 /// Exports a type that implements [`Generator`](crate::generator::Generator) as the component's plugin.
 ///
-/// `export_generator!(MyType)`, or `export_generator!(MyType, name = "my_name", summary = "…")` to replace those in
-/// `Cargo.toml`. If the type implements other traits as well, name them after a colon:
-/// `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)`, or one of the two.
+/// Write `export_generator!(MyType)`. To override the name or summary from `Cargo.toml`, write
+/// `export_generator!(MyType, name = "my_name", summary = "…")`.
+///
+/// If the type also implements `ReactiveGenerator`, `ReplayGenerator` or both, list them after a colon:
+/// `export_generator!(MyType: ReactiveGenerator + ReplayGenerator)`.
 #[macro_export]
 macro_rules! export_generator {
     ($plugin:ty: ReactiveGenerator + ReplayGenerator $(, $key:ident = $value:expr)* $(,)?) => {
@@ -219,8 +231,8 @@ macro_rules! export_generator {
 }
 
 impl OpenContext {
-    /// The random numbers of this shard. They depend on the seed, the shard, and the entry and phase of the profile, so
-    /// that two entries with the same plugin make different choices.
+    /// Returns a random number generator for this shard. Its sequence depends on the seed, the shard, the phase and the
+    /// profile entry, so two entries that use the same plugin make different choices.
     pub fn random(&self) -> Random {
         let label = |key| digest(self.label(key).unwrap_or_default().as_bytes());
         Random::of(&[
@@ -231,21 +243,21 @@ impl OpenContext {
         ])
     }
 
-    /// Value of the first label with this key. The host sets `run-id`, `phase` and `entry`.
+    /// Returns the value of the first label with this key. The host sets `run-id`, `phase` and `entry`.
     pub fn label(&self, key: &str) -> Option<&str> {
         find_label(&self.labels, key)
     }
 
-    /// How long the client waits for an answer; `None` is unlimited.
+    /// Returns the client's timeout for a response, or `None` if there is no timeout.
     pub fn deadline(&self) -> Option<Duration> {
         (self.deadline_ms > 0).then(|| Duration::from_millis(self.deadline_ms))
     }
 }
 
-/// An opened generator, and the SDK's own state.
+/// An opened generator, and the SDK's state for it.
 struct Open<G> {
     generator: G,
-    /// Size of the largest arena so far, for allocating the next one at once.
+    /// The size of the largest arena so far, which is preallocated for the next batch.
     arena_bytes: usize,
 }
 
@@ -267,7 +279,7 @@ impl<G: Generator> Source<G> {
         Ok((source, templates.into_wit()?))
     }
 
-    /// Runs `call` on the generator. Fails if the plugin is in another call already, which no host does.
+    /// Runs `call` on the generator. Fails if it is called re-entrantly, which no host does.
     fn with<T>(&self, call: impl FnOnce(&mut Open<G>) -> Result<T, Failure>) -> Result<T, Failure> {
         match self.0.try_borrow_mut() {
             Ok(mut open) => call(&mut open),

@@ -1,21 +1,21 @@
-//! The identity of a plugin, which the export macros put together.
+//! The identity of a plugin: its name, version and summary.
 //!
-//! Name, version and summary are those of the plugin's `Cargo.toml`; the macros take others:
+//! The export macros take these from the plugin's `Cargo.toml`. The name and summary can be overridden:
 //! `export_generator!(MyType, name = "quorum_list", summary = "…")`.
 
 use crate::bindings::kperf::core::vocabulary::PluginInfo;
 
-/// Name, version and summary of a plugin. The export macros implement this trait.
+/// The name, version and summary of a plugin. The export macros implement this trait.
 pub trait Identity: 'static {
-    /// Name: lower-case words, joined by `-` or `_`.
+    /// The name: lower-case words joined by `-` or `_`.
     const NAME: &'static str;
-    /// Version, as in semantic versioning.
+    /// The semantic version.
     const VERSION: &'static str;
-    /// Summary, one sentence.
+    /// A one-sentence summary.
     const SUMMARY: &'static str;
 }
 
-/// Combines identity and schema.
+/// Builds the plugin's description from its identity and its configuration schema.
 pub(crate) fn describe<I: Identity>(schema: serde_json::Value) -> PluginInfo {
     PluginInfo {
         name: I::NAME.to_owned(),
@@ -25,8 +25,8 @@ pub(crate) fn describe<I: Identity>(schema: serde_json::Value) -> PluginInfo {
     }
 }
 
-/// Makes a component of one world: exports the plugin's identity and the interfaces of the world, and puts the world's
-/// type in a custom section. The export macros use it.
+/// Exports the plugin's identity and the interfaces of one world, and puts the world's type in a custom section. Used
+/// by the export macros.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __export {
@@ -45,7 +45,7 @@ macro_rules! __export {
             use $component as KperfComponent;
             type Component = KperfComponent<$plugin, PluginIdentity>;
 
-            // Native builds have no component to export from, and native linkers refuse such symbol names.
+            // Native builds have no component to export from, and native linkers reject such symbol names.
             #[cfg(not(target_arch = "wasm32"))]
             #[used]
             static COMPONENT: fn() -> &'static str = ::core::any::type_name::<Component>;
@@ -68,7 +68,7 @@ macro_rules! __export {
     };
 }
 
-/// A part of the plugin's identity: the one given to the export macro, else the one in `Cargo.toml`.
+/// Expands to the plugin's name or summary: the value passed to the export macro, or else the value in `Cargo.toml`.
 #[doc(hidden)]
 #[macro_export]
 macro_rules! __identity {

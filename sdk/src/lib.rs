@@ -1,27 +1,30 @@
-//! Everything a kperf-host plugin written in Rust depends on.
+//! The SDK for writing kperf-host plugins in Rust.
 //!
-//! A plugin is a WebAssembly component. Plugins decide, and the host acts. Pick the world that fits, implement its
-//! trait, name the type in its macro, and build with `cargo build --release --target wasm32-wasip2`:
+//! A plugin is a WebAssembly component. The plugin decides what to do, and the host performs the I/O. To write a
+//! plugin, implement the trait for its kind, pass the type to the matching macro, and build with
+//! `cargo build --release --target wasm32-wasip2`.
 //!
-//! | the plugin … | trait | macro |
+//! | Purpose of the plugin | Trait | Macro |
 //! | --- | --- | --- |
-//! | says which requests to send | [`Generator`](generator::Generator) | [`export_generator!`] |
-//! | … and learns their outcomes | [`ReactiveGenerator`](generator::ReactiveGenerator) | `export_generator!(MyType: ReactiveGenerator)` |
-//! | … and says when to send them (or both) | [`ReplayGenerator`](generator::ReplayGenerator) | `export_generator!(MyType: ReplayGenerator)` |
-//! | writes results in a format | [`Exporter`](exporter::Exporter) | [`export_exporter!`] |
-//! | does something to a cluster and measures it | [`Benchmark`](benchmark::Benchmark) | [`export_benchmark!`] |
-//! | knows a measuring program and its output | [`Tool`](tool::Tool) | [`export_tool!`] |
+//! | Generate requests | [`Generator`](generator::Generator) | [`export_generator!`] |
+//! | Generate requests and receive their outcomes | [`ReactiveGenerator`](generator::ReactiveGenerator) | `export_generator!(MyType: ReactiveGenerator)` |
+//! | Generate requests and schedule them (and optionally receive outcomes) | [`ReplayGenerator`](generator::ReplayGenerator) | `export_generator!(MyType: ReplayGenerator)` |
+//! | Write results in an output format | [`Exporter`](exporter::Exporter) | [`export_exporter!`] |
+//! | Run and measure a scenario on a cluster | [`Benchmark`](benchmark::Benchmark) | [`export_benchmark!`] |
+//! | Wrap an external benchmarking program and parse its output | [`Tool`](tool::Tool) | [`export_tool!`] |
 //!
-//! A whole plugin:
+//! # Example
+//!
+//! A complete generator plugin:
 //!
 //! ```
 //! use kperf_sdk::generator::prelude::*;
 //!
-//! /// Pods to read.
+//! /// The pods to read.
 //! #[derive(Deserialize, JsonSchema)]
 //! #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 //! struct Config {
-//!     /// How many pods there are: `pod-0`, `pod-1`, …
+//!     /// Number of pods. They are named `pod-0`, `pod-1` and so on.
 //!     pods: u64,
 //! }
 //!
@@ -47,25 +50,31 @@
 //! kperf_sdk::export_generator!(GetPods);
 //! ```
 //!
-//! Name, version and summary come from the plugin's `Cargo.toml`; the JSON Schema of its configuration is
-//! derived from `Config`. Everything compiles natively as well, where [`testing`] opens a plugin without a
-//! host, so that plugins have ordinary unit tests.
+//! The plugin's name, version and summary come from its `Cargo.toml`. The JSON Schema of its configuration is derived
+//! from `Config`.
 //!
-//! | module | holds |
+//! # Testing
+//!
+//! Plugins also compile natively. The [`testing`] module runs a plugin without a host, so plugins can have ordinary
+//! unit tests.
+//!
+//! # Modules
+//!
+//! | Module | Contents |
 //! | --- | --- |
-//! | [`generator`] | the generator traits, templates, outcomes |
-//! | [`batch`] | packing requests into the columns that cross into the host |
-//! | [`benchmark`] | the benchmark trait; cluster, trackers, load phases, results |
-//! | [`tool`] | the tool trait: commands, readings |
-//! | [`exporter`], [`report`], [`samples`], [`sink`] | the exporter trait; reports and raw data; files and URLs to write to |
-//! | [`data`] | files that the user named for a generator |
-//! | [`config`] | reading the configuration, and its schema |
-//! | [`failure`], [`log`](mod@log), [`random`] | errors, diagnostics, seeded choices |
-//! | [`testing`] | native tests of plugins |
+//! | [`generator`] | The generator traits, request templates and outcomes |
+//! | [`batch`] | Batches of requests, which are passed to the host in columns |
+//! | [`benchmark`] | The benchmark trait, cluster access, trackers, load phases and results |
+//! | [`tool`] | The tool trait, commands and readings |
+//! | [`exporter`], [`report`], [`samples`], [`sink`] | The exporter trait, reports, raw samples, and output files and URLs |
+//! | [`data`] | Data files that the user provides to a generator |
+//! | [`config`] | Configuration parsing and schemas |
+//! | [`failure`], [`log`](mod@log), [`random`] | Errors, logging and seeded random numbers |
+//! | [`testing`] | Native unit tests of plugins |
 
 pub mod batch;
 pub mod benchmark;
-// Hidden, so that rustdoc shows each item in the module that plugins take it from.
+// Hidden, so that rustdoc shows each item in the module that re-exports it.
 #[doc(hidden)]
 pub mod bindings;
 pub mod config;

@@ -1,35 +1,35 @@
-//! Messages for diagnosis: `kperf_sdk::info!("opened {n} templates")`.
+//! Diagnostic logging, for example `kperf_sdk::info!("opened {n} templates")`.
 //!
-//! The host adds them to its log, up to a limit for size and number. They are never part of a result. A message is
-//! formatted only if the host keeps messages of its level.
+//! The host adds the messages to its log, subject to limits on their size and number. They are never part of a report.
+//! A message is formatted only if its level is enabled.
 
 pub use crate::bindings::kperf::core::logging::Level;
 
-/// True if the host keeps messages of this level.
+/// Returns `true` if the host logs messages of this level.
 #[cfg(target_arch = "wasm32")]
 pub fn enabled(level: Level) -> bool {
     crate::bindings::kperf::core::logging::enabled(level)
 }
 
-/// Logs one message. Use the macros instead, which format it only if needed.
+/// Logs a message. Prefer the macros, which format the message only if its level is enabled.
 #[cfg(target_arch = "wasm32")]
 pub fn emit(level: Level, message: &str) {
     crate::bindings::kperf::core::logging::emit(level, message, &[]);
 }
 
-/// True if messages of this level are kept, which in native tests is always so.
+/// Returns `true` if the host logs messages of this level. In native tests, all levels are enabled.
 #[cfg(not(target_arch = "wasm32"))]
 pub fn enabled(_level: Level) -> bool {
     true
 }
 
-/// Logs one message. In native tests, [`testing::logs`](crate::testing::logs) returns it.
+/// Logs a message. In native tests, [`testing::logs`](crate::testing::logs) returns the logged messages.
 #[cfg(not(target_arch = "wasm32"))]
 pub fn emit(level: Level, message: &str) {
     crate::testing::keep_log(level, message);
 }
 
-/// Logs at a level: `log!(Level::Info, "…")`. The message is formatted only if the host keeps it.
+/// Logs a message at the given level: `log!(Level::Info, "…")`. The message is formatted only if the level is enabled.
 #[macro_export]
 macro_rules! log {
     ($level:expr, $($message:tt)+) => {{
@@ -40,31 +40,31 @@ macro_rules! log {
     }};
 }
 
-/// Logs details for the plugin's author, of which there may be many.
+/// Logs a message at the trace level, for verbose details that interest the plugin's author.
 #[macro_export]
 macro_rules! trace {
     ($($message:tt)+) => { $crate::log!($crate::log::Level::Trace, $($message)+) };
 }
 
-/// Logs what helps to find a mistake.
+/// Logs a message at the debug level, for information that helps to diagnose a problem.
 #[macro_export]
 macro_rules! debug {
     ($($message:tt)+) => { $crate::log!($crate::log::Level::Debug, $($message)+) };
 }
 
-/// Logs what a user may want to know.
+/// Logs a message at the info level, for information that may interest the user.
 #[macro_export]
 macro_rules! info {
     ($($message:tt)+) => { $crate::log!($crate::log::Level::Info, $($message)+) };
 }
 
-/// Logs what a user should look at.
+/// Logs a message at the warn level, for a potential problem that needs the user's attention.
 #[macro_export]
 macro_rules! warn {
     ($($message:tt)+) => { $crate::log!($crate::log::Level::Warn, $($message)+) };
 }
 
-/// Logs what went wrong.
+/// Logs a message at the error level.
 #[macro_export]
 macro_rules! error {
     ($($message:tt)+) => { $crate::log!($crate::log::Level::Error, $($message)+) };

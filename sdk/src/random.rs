@@ -1,8 +1,8 @@
-//! Seeded random choices: the same seed, shard and entry give the same requests, on every machine.
+//! Deterministic random numbers: the same seed, shard and entry produce the same requests on every machine.
 //!
-//! A component has no entropy of its own, and a benchmark must not have any. The generator is xoshiro256**, seeded
-//! through SplitMix64, both after the public-domain reference code of D. Blackman and S. Vigna
-//! (<https://prng.di.unimi.it>). Do not use it for secrets.
+//! A component has no source of entropy, which keeps runs reproducible. The generator is xoshiro256**, seeded through
+//! SplitMix64. Both follow the public-domain reference code by D. Blackman and S. Vigna (<https://prng.di.unimi.it>).
+//! The generator is not cryptographically secure.
 
 use kperf_splitmix::SplitMix64;
 
@@ -10,14 +10,14 @@ use crate::batch::Part;
 
 const ALPHANUMERIC: &[u8; 62] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 
-/// A stream of random numbers.
+/// A seeded pseudo-random number generator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Random {
     state: [u64; 4],
 }
 
-/// A 64-bit digest of `bytes` (FNV-1a), for distinguishing streams and names. Do not use it for hash tables that an
-/// attacker can fill.
+/// Returns the 64-bit FNV-1a hash of `bytes`, for deriving seeds and names. It is not resistant to collision attacks,
+/// so do not use it for hash tables with untrusted keys.
 pub fn digest(bytes: &[u8]) -> u64 {
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3)
@@ -25,13 +25,13 @@ pub fn digest(bytes: &[u8]) -> u64 {
 }
 
 impl Random {
-    /// The random numbers for a seed.
+    /// Creates a generator from a seed.
     pub fn new(seed: u64) -> Self {
         Self::of(&[seed])
     }
 
-    /// The random numbers for several words, for example seed, shard and the digest of a name. The order of the words
-    /// matters.
+    /// Creates a generator from several words, such as a seed, a shard index and the [`digest`] of a name. The order of
+    /// the words matters.
     pub fn of(words: &[u64]) -> Self {
         let seed = words
             .iter()
@@ -42,7 +42,7 @@ impl Random {
         Self { state }
     }
 
-    /// 64 random bits.
+    /// Returns 64 random bits.
     #[inline]
     pub fn next_u64(&mut self) -> u64 {
         let [s0, s1, s2, s3] = &mut self.state;
@@ -57,10 +57,10 @@ impl Random {
         result
     }
 
-    /// A whole number from `0` to `bound - 1`, each as likely as any other; 0 for a bound of 0.
+    /// Returns a uniformly distributed integer in `0..bound`, or 0 if `bound` is 0.
     ///
-    /// D. Lemire, "Fast Random Integer Generation in an Interval" (2019): a multiplication instead of a
-    /// division, and a rejection instead of the bias of a remainder.
+    /// Uses the method from D. Lemire, "Fast Random Integer Generation in an Interval" (2019): it multiplies instead of
+    /// dividing, and uses rejection sampling to avoid modulo bias.
     #[inline]
     pub fn below(&mut self, bound: u64) -> u64 {
         let mut product = u128::from(self.next_u64()) * u128::from(bound);
@@ -73,20 +73,22 @@ impl Random {
         (product >> 64) as u64
     }
 
-    /// A number from 0 up to, but not including, 1, in steps of 2^-53.
+    /// Returns a uniformly distributed number in `0.0..1.0`, in steps of 2^-53.
     #[inline]
     pub fn unit(&mut self) -> f64 {
         (self.next_u64() >> 11) as f64 * (1.0 / (1_u64 << 53) as f64)
     }
 
-    /// True with this probability, from 0 to 1.
+    /// Returns `true` with the given probability, which is between 0 and 1.
     #[inline]
     pub fn chance(&mut self, probability: f64) -> bool {
         self.unit() < probability
     }
 
-    /// Appends `length` random letters and digits. Some of the 62 are up to 0.4 % more likely than others, because
-    /// speed matters more for payloads.
+    /// Appends `length` random ASCII letters and digits to `buffer`.
+    ///
+    /// Some of the 62 characters are up to 0.4% more likely than others, because speed matters more than uniformity for
+    /// payloads.
     pub fn fill_alphanumeric(&mut self, length: usize, into: &mut Vec<u8>) {
         into.reserve(length);
         let mut missing = length;
@@ -95,7 +97,8 @@ impl Random {
             let mut letters = [0; 8];
             let (low, high) = letters.split_at_mut(4);
             for (half, letters) in [(word as u32, low), ((word >> 32) as u32, high)] {
-                // Take half a word as a fraction below 1. Its first four digits to the base of 62 are four letters.
+                // Treat each half of the word as a fraction below 1. Its first four base-62 digits select four
+                // characters.
                 let mut fraction = half;
                 for letter in letters {
                     let product = u64::from(fraction) * ALPHANUMERIC.len() as u64;
@@ -111,7 +114,7 @@ impl Random {
         }
     }
 
-    /// `length` random letters and digits, as a part of a path or a body.
+    /// Returns a [`Part`] that writes `length` random ASCII letters and digits to a path or a body.
     pub fn alphanumeric(&mut self, length: usize) -> Alphanumeric<'_> {
         Alphanumeric {
             random: self,
@@ -120,7 +123,7 @@ impl Random {
     }
 }
 
-/// Random letters and digits, which are made when they are written; see [`Random::alphanumeric`].
+/// Random letters and digits that are generated when they are written. Returned by [`Random::alphanumeric`].
 #[derive(Debug)]
 pub struct Alphanumeric<'a> {
     random: &'a mut Random,

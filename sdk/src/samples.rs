@@ -1,4 +1,4 @@
-//! Raw data: every exchange of a run. Reports leave them out, because there may be millions.
+//! Raw samples: one record per request of a run. Reports omit them by default, because there may be millions.
 
 use kperf_report::{Exchanges, FailedExchange, Report};
 
@@ -7,8 +7,10 @@ use crate::bindings::kperf::report::samples as host;
 #[cfg(not(target_arch = "wasm32"))]
 use crate::testing::host_samples as host;
 
-/// Fills [`Phase::raw`](kperf_report::Phase::raw) in all phases of a report, if the user asked for raw data. `number`
-/// is the index of the report among those that the exporter was given; 0 if there is only one.
+/// Loads the raw samples into [`Phase::raw`](kperf_report::Phase::raw) of every phase of `report`, if the user enabled
+/// raw data.
+///
+/// `report_index` is the index of the report among those that the exporter received, or 0 if there is only one.
 pub fn load(number: u32, report: &mut Report) {
     for (phase, into) in (0..).zip(&mut report.phases) {
         let mut all: Option<Exchanges> = None;
@@ -30,7 +32,7 @@ pub fn load(number: u32, report: &mut Report) {
     }
 }
 
-/// Reserves memory for all exchanges, because growing by doubling would take twice as much.
+/// Preallocates the columns, because growing them by doubling could take twice the memory.
 fn room_for(exchanges: u64) -> Exchanges {
     let room = usize::try_from(exchanges).unwrap_or_default();
     Exchanges {

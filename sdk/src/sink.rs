@@ -1,7 +1,7 @@
-//! Destinations that the user declared: files, standard output, URLs.
+//! Output destinations that the user declared: files, standard output and URLs.
 //!
-//! Plugins know them only by name. Write to [`BeginContext::sink`](crate::exporter::BeginContext) unless the
-//! configuration names another one. In native tests they are kept in memory; see
+//! Plugins refer to destinations only by name. Write to [`BeginContext::sink`](crate::exporter::BeginContext) unless
+//! the configuration names another destination. In native tests, destinations are in memory; see
 //! [`testing::sink`](crate::testing::sink).
 
 use std::io;
@@ -9,9 +9,9 @@ use std::io;
 pub use crate::bindings::kperf::report::sink::{Delivery, Receipt};
 use crate::failure::{Failure, Label};
 
-/// Maximum number of bytes that the host takes in one `write`.
+/// The maximum number of bytes that the host accepts in one `write`.
 const CHUNK_BYTES: usize = 1 << 20;
-/// With smaller buffers, calls to the host would cost more than the copying.
+/// With a smaller buffer, the host calls would cost more than the copying.
 const BUFFER_BYTES: usize = 64 << 10;
 
 #[cfg(target_arch = "wasm32")]
@@ -19,7 +19,8 @@ use crate::bindings::kperf::report::sink as host;
 #[cfg(not(target_arch = "wasm32"))]
 use crate::testing::host_sink as host;
 
-/// An open file, or standard output. Writes are buffered, and kept only if [`finish`](Output::finish) succeeds.
+/// A writer for a file or standard output. Writes are buffered, and are committed only if [`finish`](Output::finish)
+/// succeeds.
 #[derive(Debug)]
 pub struct Output {
     output: host::Output,
@@ -29,7 +30,9 @@ pub struct Output {
 impl Output {
     /// Opens a destination that is a file or standard output.
     ///
-    /// Failure codes: `no-such-sink`, `wrong-kind`, `io`.
+    /// # Errors
+    ///
+    /// Fails with the code `no-such-sink`, `wrong-kind` or `io`.
     pub fn open(name: &str) -> Result<Self, Failure> {
         Ok(Self {
             output: host::open(name, "")?,
@@ -37,9 +40,12 @@ impl Output {
         })
     }
 
-    /// Opens a file in a destination that is a directory. `file` is its name there, without path separators.
+    /// Opens a file in a destination that is a directory. `file` is the file name, and must not contain path
+    /// separators.
     ///
-    /// Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`, `io`.
+    /// # Errors
+    ///
+    /// Fails with the code `no-such-sink`, `wrong-kind`, `bad-name` or `io`.
     pub fn open_in(name: &str, file: &str) -> Result<Self, Failure> {
         Ok(Self {
             output: host::open(name, file)?,
@@ -47,7 +53,8 @@ impl Output {
         })
     }
 
-    /// Completes the output. Only now the file appears, as a whole. If an output is dropped instead, nothing is kept.
+    /// Commits the output. The file appears only now, and is complete. Dropping an `Output` without calling this method
+    /// discards its contents.
     pub fn finish(mut self) -> Result<(), Failure> {
         self.flush_buffer()?;
         self.output.finish()
@@ -76,24 +83,27 @@ impl io::Write for Output {
     }
 }
 
-/// Writes a whole file at once.
+/// Writes `bytes` as the entire contents of a destination that is a file or standard output.
 pub fn write(name: &str, bytes: &[u8]) -> Result<(), Failure> {
     let mut output = Output::open(name)?;
     io::Write::write_all(&mut output, bytes)?;
     output.finish()
 }
 
-/// Sends a request to a destination that is a URL. The host takes care of the deadline, TLS and retries.
+/// Sends an HTTP request to a destination that is a URL. The host handles timeouts, TLS and retries.
 ///
-/// Returns a receipt for any HTTP status; [`Receipt::success`] makes a failure of all but 2xx. Failure codes:
-/// `no-such-sink`, `wrong-kind`, `denied`, `unreachable`.
+/// Returns a receipt for any HTTP status. Use [`Receipt::success`] to turn a non-2xx status into a failure.
+///
+/// # Errors
+///
+/// Fails with the code `no-such-sink`, `wrong-kind`, `denied` or `unreachable`.
 pub fn send(name: &str, delivery: &Delivery) -> Result<Receipt, Failure> {
     host::send(name, delivery)
 }
 
 impl Delivery {
-    /// A request with this method to a path below the destination's URL. After a failure it is not repeated, unless
-    /// [`retried`](Delivery::retried) allows that.
+    /// Creates a request with the given method, and a path relative to the destination's URL. It is not retried unless
+    /// [`retried`](Delivery::retried) is called.
     pub fn new(method: impl Into<String>, path: impl Into<String>) -> Self {
         Self {
             method: method.into(),
@@ -121,8 +131,8 @@ impl Delivery {
         self
     }
 
-    /// Allows the host to send the request again after a failure that is not the request's fault (connection errors,
-    /// 429, 502, 503, 504).
+    /// Allows the host to retry the request after a transient failure: a connection error, or HTTP 429, 502, 503 or
+    /// 504.
     #[must_use]
     pub fn retried(mut self) -> Self {
         self.retry = true;
@@ -131,8 +141,11 @@ impl Delivery {
 }
 
 impl Receipt {
-    /// Returns the receipt if its status is 2xx, else a failure `refused` with the status and the beginning of the
-    /// body.
+    /// Returns the receipt if its status is 2xx.
+    ///
+    /// # Errors
+    ///
+    /// For any other status, fails with the code `refused`. The message contains the status and the start of the body.
     pub fn success(self) -> Result<Self, Failure> {
         if (200..300).contains(&self.status) {
             return Ok(self);

@@ -1,7 +1,7 @@
-//! Native tests of plugins, which need no host: [`open`] a generator, look at its requests and answer them, or let an
-//! exporter write to destinations in memory.
+//! Utilities for native unit tests of plugins, without a host.
 //!
-//! Destinations and logs belong to the thread, so that tests do not see those of others.
+//! [`open`] a generator to inspect its requests and feed it mock responses, or run an exporter against in-memory
+//! destinations. Destinations and logs are thread-local, so tests are isolated from each other.
 
 #[cfg(not(target_arch = "wasm32"))]
 mod memory;

@@ -1,17 +1,19 @@
-//! Tools know measuring programs such as iperf3: how to run them, and how to read their output.
+//! Tool plugins, which wrap external benchmarking programs such as iperf3.
 //!
-//! [`Tool::plan`] turns parameters into commands, ports and limits. [`Tool::parse`] turns the output of a finished
-//! client into readings in base units, or into an error with a code. A tool starts no programs and reads no files: the
-//! host runs the commands, if they are on its allow list.
+//! [`Tool::plan`] turns the configuration into commands, ports and time limits. [`Tool::parse`] turns the output of a
+//! finished client into readings in base units, or into an error with a code. A tool does not start programs or read
+//! files: the host runs the commands if they are on its allowlist.
+//!
+//! # Example
 //!
 //! ```
 //! use kperf_sdk::tool::prelude::*;
 //!
-//! /// How to ping.
+//! /// The options of `ping`.
 //! #[derive(Deserialize, JsonSchema)]
 //! #[serde(crate = "kperf_sdk::serde", deny_unknown_fields)]
 //! struct Config {
-//!     /// Packets to send.
+//!     /// Number of packets to send.
 //!     #[serde(default = "ten")]
 //!     count: u32,
 //! }
@@ -34,14 +36,14 @@
 //!
 //!     fn parse(finished: &Output) -> Result<Vec<Reading>, Failure> {
 //!         let summary = finished.stdout.lines().find(|line| line.starts_with("rtt "));
-//!         let summary = summary.ok_or_else(|| Failure::new("no_data", "there is no summary"))?;
+//!         let summary = summary.ok_or_else(|| Failure::new("no_data", "no summary line"))?;
 //!         let mean_ms = summary.split('/').nth(4).and_then(|text| text.parse::<f64>().ok());
 //!         let mean_ms = mean_ms.ok_or_else(|| Failure::new("malformed", summary))?;
 //!         Ok(vec![Reading::new("rtt_mean_seconds", mean_ms / 1000.0, "seconds")])
 //!     }
 //! }
 //!
-//! kperf_sdk::export_tool!(Ping, name = "ping", summary = "Round trips by ICMP.");
+//! kperf_sdk::export_tool!(Ping, name = "ping", summary = "Measures ICMP round-trip time.");
 //! ```
 
 use std::marker::PhantomData;
@@ -58,7 +60,7 @@ use crate::bindings::kperf::core::vocabulary::PluginInfo;
 use crate::failure::{Failure, Label};
 use crate::identity::{Identity, describe};
 
-/// The names that most tools need.
+/// The types that most tools need.
 pub mod prelude {
     pub use super::{Command, Output, Plan, PlanContext, Port, Reading, Tool};
     pub use crate::config::NoConfig;
@@ -71,28 +73,32 @@ pub mod prelude {
     pub use serde_json::{self, Value, json};
 }
 
-/// A tool: a plugin that knows a measuring program.
+/// A plugin that wraps an external benchmarking program.
 pub trait Tool: Sized + 'static {
-    /// Type of the parameters, from which their JSON Schema is derived; [`NoConfig`](crate::NoConfig) if there are
+    /// The plugin's configuration, from which its JSON Schema is derived. Use [`NoConfig`](crate::NoConfig) if there is
     /// none.
     type Config: DeserializeOwned + JsonSchema;
 
-    /// The parameters that are used when the user gives none. `None` stands for `{}`.
+    /// Returns the configuration to use if the user provides none. `None` means `{}`.
     fn default_config() -> Option<Value> {
         None
     }
 
-    /// Returns the commands, ports and limits for a run against a server.
+    /// Returns the commands, ports and time limits for a run against a server.
     fn plan(context: &PlanContext, config: Self::Config) -> Result<Plan, Failure>;
 
-    /// Reads what a finished client measured, at least the main metric. If there is nothing, the error's code says why;
-    /// the WIT interface lists the codes.
+    /// Parses the output of a finished client into readings, which must include the main metric.
+    ///
+    /// # Errors
+    ///
+    /// If the output has no measurements, fail with a code that explains why. The WIT interface lists the codes.
     fn parse(finished: &Output) -> Result<Vec<Reading>, Failure>;
 }
 
 /// Exports a type that implements [`Tool`](crate::tool::Tool) as the component's plugin.
 ///
-/// `export_tool!(MyType)`, or `export_tool!(MyType, name = "my_name", summary = "…")` to replace those in `Cargo.toml`.
+/// Write `export_tool!(MyType)`. To override the name or summary from `Cargo.toml`, write
+/// `export_tool!(MyType, name = "my_name", summary = "…")`.
 #[macro_export]
 macro_rules! export_tool {
     ($plugin:ty $(, $key:ident = $value:expr)* $(,)?) => {
@@ -105,7 +111,7 @@ macro_rules! export_tool {
 }
 
 impl Command {
-    /// A program with its arguments. The host chooses its environment, and sets `LC_ALL=C`.
+    /// Creates a command from a program and its arguments. The host chooses its environment, and sets `LC_ALL=C`.
     pub fn new<A: Into<String>>(
         program: impl Into<String>,
         arguments: impl IntoIterator<Item = A>,
@@ -119,8 +125,8 @@ impl Command {
 }
 
 impl Plan {
-    /// A plan with the commands of server and client. Unless a port or a line is added, the server counts as ready as
-    /// soon as it has started.
+    /// Creates a plan from the server and client commands. The server counts as ready as soon as it has started, unless
+    /// [`port`](Self::port) or [`ready_line`](Self::ready_line) sets a readiness check.
     pub fn new(server: Command, client: Command) -> Self {
         Self {
             server,
@@ -147,21 +153,21 @@ impl Plan {
         self
     }
 
-    /// The server is ready when its standard output has a line with this text.
+    /// Makes the server count as ready when its standard output has a line that contains `text`.
     #[must_use]
     pub fn ready_line(mut self, text: &str) -> Self {
         self.ready = format!("line:{text}");
         self
     }
 
-    /// The least time limit that the client may get.
+    /// Sets the minimum time limit of the client, in milliseconds. The default is 30 seconds.
     #[must_use]
     pub fn min_time_limit_ms(mut self, ms: u64) -> Self {
         self.min_time_limit_ms = ms;
         self
     }
 
-    /// The metric that tables show.
+    /// Sets the name of the metric that summary tables show.
     #[must_use]
     pub fn main_metric(mut self, name: impl Into<String>) -> Self {
         self.main_metric = name.into();
@@ -170,7 +176,7 @@ impl Plan {
 }
 
 impl Reading {
-    /// A measured number in its base unit, without labels.
+    /// Creates a reading without labels. `value` must be in a base unit, such as `seconds`.
     pub fn new(name: impl Into<String>, value: f64, unit: impl Into<String>) -> Self {
         Self {
             name: name.into(),

@@ -1,11 +1,11 @@
-//! What an existing cluster will do for, too: these tests take the one that `KPERF_TEST_KUBECONFIG` names.
+//! Tests that also work on an existing cluster: they use the cluster of `KPERF_TEST_KUBECONFIG`.
 
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{kperf, skip};
 
 use crate::{admin, api_server::run};
 
-/// In whatever way the kubeconfig gets in there.
+/// Works with any authentication method that the kubeconfig uses.
 #[test]
 fn what_every_cluster_has_is_listed() {
     let Some(plane) = ControlPlane::start_or_skip(Options::api_server()).unwrap() else {
@@ -20,14 +20,14 @@ fn what_every_cluster_has_is_listed() {
             let namespaces = "quorum_list version=v1 resource=namespaces";
             let report = run(&kperf, namespaces, &target, &load);
             assert_eq!(report["overall"]["succeeded"], 20, "{load}: {report:#}");
-            // Four names at least.
+            // Every cluster has at least four namespaces.
             let received = report["overall"]["received_bytes"].as_u64().unwrap();
             assert!(received > 20 * 100, "{load}: {report:#}");
         }
     }
 }
 
-/// The table of cases that the simulator is held to.
+/// Runs the conformance cases that the simulator must also pass.
 #[test]
 fn a_real_server_answers_by_the_table() -> anyhow::Result<()> {
     if skip("a control plane") {

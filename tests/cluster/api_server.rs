@@ -1,5 +1,5 @@
-//! The main job against a real control plane: all kinds and credentials, and every way in which a real API server says
-//! no.
+//! Load tests against a real control plane: all request kinds, all credential types, and the ways in which a real API
+//! server rejects requests.
 
 mod credential;
 mod nine_kinds;
@@ -14,7 +14,8 @@ use std::path::Path;
 use kperf_tests::Kperf;
 use serde_json::Value;
 
-/// The arguments of a run of `what`, a plugin and its settings, as one would type them; its report is in `r.json`.
+/// Builds the arguments of a run that writes its report to `r.json`. `generator` is a plugin name followed by its
+/// settings, separated by spaces.
 fn arguments<'a>(what: &'a str, target: &[&'a str], load: &'a str) -> Vec<&'a str> {
     let mut words = what.split_whitespace();
     let plugin = words.next().expect("a plugin");
@@ -25,13 +26,13 @@ fn arguments<'a>(what: &'a str, target: &[&'a str], load: &'a str) -> Vec<&'a st
     arguments
 }
 
-/// The report of a run.
+/// Runs a load test that must exit with code 0, and returns its report.
 #[track_caller]
 pub(crate) fn run(kperf: &Kperf, what: &str, target: &[&str], load: &str) -> Value {
     ended(0, kperf, what, target, load)
 }
 
-/// The report of a run that ends with a code.
+/// Runs a load test that must exit with `code`, and returns its report.
 #[track_caller]
 fn ended(code: i32, kperf: &Kperf, what: &str, target: &[&str], load: &str) -> Value {
     kperf.run(&arguments(what, target, load)).expect(code);

@@ -1,4 +1,4 @@
-//! What hostile plugins try against a real API server. The others are in `tests/sim/attacks.rs`.
+//! Attacks by malicious plugins against a real API server. The other attacks are in `tests/sim/attacks.rs`.
 
 use kperf_tests::{kperf, plugin::scripted};
 use serde_json::{Value, json};
@@ -38,7 +38,8 @@ fn a_generator_deletes_nothing_of_a_real_cluster() {
     assert_eq!(namespace["status"]["phase"], "Active", "{namespace}");
 }
 
-/// The account of a group may write what its runners tell one another; a plugin may not, whatever is granted.
+/// A runner group's service account may write the objects that coordinate its runners. A plugin may not, regardless of
+/// its grants.
 #[test]
 fn a_runner_does_not_start_or_report_for_others() {
     let Some(world) = with_others() else { return };

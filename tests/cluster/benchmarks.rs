@@ -1,5 +1,5 @@
-//! Benchmarks on a real control plane: what they measure agrees with what others see there, and nothing of them is left,
-//! however they end.
+//! Benchmarks on a real control plane. Their measurements must agree with independent observations, and they must leave
+//! no objects behind, however they end.
 
 mod claims;
 mod density;
@@ -11,7 +11,7 @@ mod recorded;
 
 use kperf_control_plane::ControlPlane;
 
-/// Nothing of any run, by the API's own word.
+/// Asserts that the API server lists no objects with a run label.
 #[track_caller]
 fn assert_nothing_labelled(plane: &ControlPlane) {
     let client = plane.client().unwrap();

@@ -1,4 +1,5 @@
-//! Measurements that run commands in pods. kwok serves these with Kubernetes' own code, and runs them on this machine.
+//! Measurements that run commands in pods. kwok serves exec requests with Kubernetes' own code and runs the commands
+//! locally.
 
 use std::{
     fs,
@@ -22,12 +23,12 @@ use crate::admin;
 static PLANE: LazyLock<ControlPlane> =
     LazyLock::new(|| ControlPlane::start(Options::full().nodes(2).commands()).unwrap());
 
-/// No text, and longer than a frame.
+/// A fake pprof profile: binary data that is longer than one frame.
 fn profile() -> Vec<u8> {
     (0..=u8::MAX).cycle().take(200_000).collect()
 }
 
-/// A web server that has the profile at every path but `/none`. Returns its port.
+/// Starts an HTTP server that returns the profile for every path except `/none`. Returns its port.
 fn serve() -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -45,7 +46,7 @@ fn serve() -> u16 {
     port
 }
 
-/// Gives a load balancer the address of this machine, as soon as it is there.
+/// Waits for a LoadBalancer Service to exist, and sets its ingress address to the loopback address.
 fn balance(program: &mut kperf_tests::Program, namespace: &str, name: &str) {
     let path = format!("/api/v1/namespaces/{namespace}/services/{name}/status");
     let client = PLANE.client().unwrap();
@@ -167,7 +168,8 @@ fn clusterloader2_waits_until_services_answer_and_keeps_the_metrics_of_the_serve
     assert!(samples.any(|one| one["metric"]["subresource"] == "exec"));
 }
 
-/// Stands in for kube-burner's `netpolproxy`: all planned connections are open at `opened`, but those of the policy `stuck`.
+/// A stub for kube-burner's `netpolproxy`. It reports every planned connection as open at `opened_at`, except the
+/// connections of the policy `stuck`.
 fn serve_proxy(opened: Arc<Mutex<SystemTime>>) -> mpsc::Receiver<Value> {
     let listener = TcpListener::bind("127.0.0.1:9002").unwrap();
     let (sender, plans) = mpsc::channel();
@@ -213,7 +215,7 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
         "{apiVersion: v1, kind: Pod, metadata: {name: 'p-{{.Replica}}', labels: {num: '{{.Replica}}'}}, \
          spec: {containers: [{name: c, image: i}]}}",
     );
-    // With a long name, the plan does not fit into one command.
+    // A long name makes the plan too large for a single command.
     let long = "x".repeat(240);
     let policy = |name: &str, num: &str, port: u16| {
         let names = json!({"key": "kubernetes.io/metadata.name", "operator": "In", "values": ["policed-0", "policed-1"]});
@@ -244,7 +246,8 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
     let ran = kperf.run(&[&run[..], &outputs, &["--set=reportObjects=true"]].concat());
     let _ = ran.expect(3);
 
-    // Sixteen clients try pods 1 and 2 of both namespaces, but not themselves; `same-pods` adds nothing.
+    // Sixteen clients connect to pods 1 and 2 of both namespaces, but not to themselves. `same-pods` adds no
+    // connections.
     let plan = plans.try_recv().unwrap();
     assert!(plan.to_string().len() > 8 << 10);
     let entries = plan.as_object().unwrap().values();
@@ -264,7 +267,7 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
     let documents = kperf.json("out/netpolLatencyMeasurement-policies.json");
     assert_eq!(documents.as_array().unwrap().len(), 4);
 
-    // In a network that enforces no policies, all connections are open beforehand.
+    // If the network does not enforce policies, all connections are open before the policies exist.
     *opened.lock().unwrap() = SystemTime::now() - Duration::from_secs(60);
     let jobs = file.to_string().replace("policed", "open");
     kperf.write("jobs.yml", &jobs);
@@ -296,7 +299,8 @@ fn clusterloader2_takes_a_node_out_of_load_balancers_until_they_have_followed() 
     let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "synced", "enableExistingNamespaces": true},
         "steps": [{"phases": [phase]}, call("measure"), call("gather")], "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}]});
     kperf.write("config.yaml", &format!("{config:#}"));
-    // A cloud's controller writes these events. That of an earlier update is there already, and only its count rises.
+    // A cloud controller would write these events. The event for `web-0` exists from an earlier update, so only its
+    // count increases.
     let client = PLANE.client().unwrap();
     let updated = |name: &str| {
         let event = json!({"metadata": {"name": name}, "reason": "UpdatedLoadBalancer", "count": 1,

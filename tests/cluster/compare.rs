@@ -1,4 +1,4 @@
-//! Runs against a real API server, before and after it got more to do.
+//! Compares runs against a real API server before and after its lists grow.
 
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::kperf;

@@ -1,11 +1,13 @@
-//! A real Prometheus answers each query of the Grafana dashboard, about what the exporters `pushgateway` and `otlp` sent.
+//! Runs each query of the Grafana dashboard on a real Prometheus, with data from the `pushgateway` and `otlp`
+//! exporters.
 
 use std::{env, fs, process::Command};
 
 use kperf_tests::{Kperf, Port, Program, Pushgateway, kperf, plugin, repository, skip_without};
 use serde_json::Value;
 
-/// The path of a Prometheus 3. Debian builds its Prometheus without the receiver for OpenTelemetry.
+/// The environment variable with the path of a Prometheus 3 binary. Debian builds its Prometheus without the OTLP
+/// receiver.
 const WITH_OTLP: &str = "KPERF_TEST_PROMETHEUS";
 
 struct Prometheus {
@@ -37,7 +39,8 @@ impl Prometheus {
         }
     }
 
-    /// Waits until a query has a value that fits. Variables are filled in as Grafana does for all runs of the job.
+    /// Waits until a query returns a value that satisfies `predicate`. Variables are substituted as Grafana does for
+    /// all runs of the job.
     fn until(&mut self, job: &str, query: &str, fits: impl Fn(f64) -> bool) {
         let query = query.replace("$job", job).replace("$run", ".*");
         let query = query
@@ -63,7 +66,7 @@ impl Prometheus {
     }
 }
 
-/// Each with the title of its panel.
+/// Returns the dashboard's queries, each with the title of its panel or the label of its variable.
 fn queries() -> Vec<(String, String)> {
     let text = fs::read(repository().join("examples/dashboard/kperf-host.json")).unwrap();
     let dashboard: Value = serde_json::from_slice(&text).unwrap();

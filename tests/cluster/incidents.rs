@@ -1,12 +1,13 @@
-//! Incidents that need a real API server: webhooks, conversion, priority levels with few seats.
+//! Incidents that need a real API server: admission webhooks, conversion webhooks, and APF priority levels with few
+//! seats.
 
 use std::fs;
 
 use kperf_control_plane::{Component, ControlPlane, Options};
 use kperf_tests::{kperf, report::metric, repository};
 
-/// File, delay of its webhook, a load that suffers, and one that does not. Delays are long, so that other tests on the same cores
-/// matter less.
+/// For each incident: its file, its webhook delay, an impacted load and an unaffected load. The delays are long, so
+/// that other tests on the same cores matter less.
 const INCIDENTS: [(&str, &str, &str, &str); 3] = [
     ("slow-webhook", "2s", "writes during", "reads during"),
     (
@@ -34,7 +35,8 @@ fn only_who_needs_the_slow_webhook_or_its_seats_suffers() {
         return;
     };
     let kubeconfig = super::admin(&plane);
-    // One at a time: on shared cores, the loads of all three saturate the server before any incident begins.
+    // Run the incidents sequentially: on shared cores, the loads of all three saturate the server before any incident
+    // starts.
     for (name, delay, hurt, calm) in INCIDENTS {
         let file = repository().join(format!("examples/incidents/{name}.yaml"));
         let text = fs::read_to_string(file).unwrap();

@@ -1,4 +1,4 @@
-//! kubectl, the real one, against the simulator; and kperf-host with the same kubeconfigs.
+//! Runs the real kubectl against the simulator, and checks that kperf-host reads kubeconfigs in the same way.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, process::Command};
 
@@ -76,7 +76,7 @@ fn what_an_operator_types() {
     assert_eq!(ran.stdout.lines().count(), 3, "{}", ran.stdout);
 }
 
-/// Credentials that kubectl leaves out, values that are empty, and parts that are not used.
+/// Covers credentials that kubectl ignores, empty values, and unused entries.
 #[test]
 fn kubeconfigs_mean_what_they_mean_to_kubectl() {
     if skip_without(&["kubectl"]) {
@@ -86,7 +86,7 @@ fn kubeconfigs_mean_what_they_mean_to_kubectl() {
     let sim = kperf.sim(&[]);
     let whole = fs::read_to_string(&sim.kubeconfig).unwrap();
     let (rest, token) = whole.split_once("    token: ").unwrap();
-    // Parts that are not chosen may miss anything, or have values that nobody knows.
+    // Entries that are not selected may lack any field or have unknown values.
     let first = kperf.write(
         "first",
         "apiVersion: v1\nkind: Config\ncurrent-context: ''\ncontexts:\n- {name: none, context: {user: none}}\n- null\n\

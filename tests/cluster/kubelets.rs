@@ -1,4 +1,4 @@
-//! The requests of kubelets as load on a real control plane, which takes them for nodes.
+//! Sends kubelet requests as load to a real control plane, which treats the senders as nodes.
 
 use kperf_control_plane::{Component, ControlPlane, Options};
 use kperf_tests::{eventually, kperf};
@@ -78,7 +78,7 @@ fn nodes_without_kubelets_become_ready() {
         let set = client.get(&format!("{DAEMON_SETS}/{name}")).unwrap().json();
         set["status"]["desiredNumberScheduled"].clone()
     };
-    // This DaemonSet cannot be kept away. It shows that the controller has seen all nodes.
+    // This DaemonSet tolerates every taint and selects every node. It shows that the controller has seen all nodes.
     eventually("a daemon pod for each node", || {
         let pods = desired_pods("everywhere");
         (pods == NODES).then_some(()).ok_or(pods.to_string())

@@ -1,4 +1,5 @@
-//! Network benchmarks in a cluster, from the launcher to the results: pods as processes, real measuring programs.
+//! Network benchmarks in a cluster, from the launcher to the results. Pods run as local processes, with the real
+//! network tools.
 
 mod ends;
 mod mistakes;
@@ -26,7 +27,7 @@ impl World {
             .unwrap_or_default()
     }
 
-    /// Waits until the orchestrator that a launcher has started has written something.
+    /// Waits until the log of the launcher's orchestrator contains `text`.
     #[track_caller]
     fn until_said(&self, launcher: &mut Program, namespace: &str, text: &str) {
         launcher.until(&format!("{text} in {namespace}"), || {
@@ -35,7 +36,7 @@ impl World {
         });
     }
 
-    /// Nothing of the run is there, by the API's word and by that of `cleanup`.
+    /// Asserts that the run's namespace is gone, according to both the API server and `cleanup --list`.
     #[track_caller]
     fn assert_gone(&self, kperf: &Kperf, namespace: &str) {
         assert!(!self.is_there(namespace), "{namespace}");
@@ -46,8 +47,8 @@ impl World {
     }
 }
 
-/// A launch in a namespace, by the user with the least rights. It measures briefly, with ports of its own: the pods of
-/// all tests share those of this machine.
+/// A `net launch` command in a namespace, run by a user with minimal permissions. It measures briefly and reserves its
+/// own ports, because the pods of all tests share the local machine's ports.
 struct Launch {
     kperf: Kperf,
     words: Vec<String>,
@@ -88,7 +89,7 @@ impl Launch {
             .with_port("port")
     }
 
-    /// Gives a parameter a port that nobody else uses.
+    /// Sets a parameter to a reserved port.
     fn with_port(mut self, parameter: &str) -> Self {
         let port = Port::take().unwrap();
         let setting = format!("{parameter}={}", port.number());
@@ -111,7 +112,7 @@ impl Launch {
         Program::start(self.command())
     }
 
-    /// The one results file.
+    /// Reads the only results file.
     fn results(&self) -> Value {
         let folder = self.kperf.path("results");
         let mut files: Vec<_> = std::fs::read_dir(folder)
@@ -124,7 +125,7 @@ impl Launch {
     }
 }
 
-/// How many results have a state, by its number.
+/// Counts the results whose task has the given numeric status.
 fn count(results: &Value, status: i64) -> usize {
     let results = results["results"].as_array().unwrap();
     results
@@ -133,7 +134,7 @@ fn count(results: &Value, status: i64) -> usize {
         .count()
 }
 
-/// Client, server, path of every result.
+/// Returns the client, server and path of every result, sorted.
 fn keys(results: &Value) -> Vec<(String, String, String)> {
     let text = |value: &Value| value.as_str().unwrap().to_owned();
     let mut keys: Vec<_> = results["results"]

@@ -1,9 +1,9 @@
-//! Tests of the real binary that need other programs: a real control plane, kubectl, measuring programs, Prometheus.
-//! They run with `KPERF_TESTS=all` (see the README); without it, each says in a line that it was skipped.
+//! Tests of the real binary that need external programs: a real control plane, kubectl, network tools, Prometheus. They
+//! run with `KPERF_TESTS=all` (see the README). Without it, each test prints a line saying that it was skipped.
 //!
-//! Two control planes are shared: of `played`, kwok plays the nodes and their pods; of `processes`, pods are processes of
-//! this machine. They cannot be one, since kwok plays every node there is. Tests that stop, kill or pause a server, or
-//! start it with other flags, have their own.
+//! The tests share two control planes. In `kwok_cluster`, kwok simulates the nodes and their pods. In
+//! `process_cluster`, pods run as local processes. The two cannot be merged, because kwok manages every node of a
+//! cluster. Tests that stop, kill or pause a server, or start it with other flags, use a dedicated control plane.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -38,7 +38,7 @@ mod search;
 mod shell;
 mod watched;
 
-/// The kubeconfig of an administrator, as an argument.
+/// Returns the path of the admin kubeconfig, for use as a command-line argument.
 fn admin(plane: &kperf_control_plane::ControlPlane) -> String {
     plane.kubeconfig().to_str().unwrap().to_owned()
 }

@@ -1,4 +1,4 @@
-//! Network benchmarks on this machine, by real measuring programs.
+//! Local network benchmarks with the real benchmark programs.
 
 mod by_hand;
 mod pairs;
@@ -9,13 +9,13 @@ use std::path::Path;
 
 use kperf_tests::{Kperf, Port, Program, Ran};
 
-/// A run of a tool for one second, on a port that nobody else uses.
+/// Runs `net run` with a tool for one second, on an unused port.
 #[track_caller]
 fn net_run(kperf: &Kperf, benchmark: &str, more: &[&str]) -> Ran {
     net_run_with(kperf, benchmark, more, None)
 }
 
-/// The same with a folder of programs that come before all others.
+/// Like [`net_run`], but prepends the directory `bin_dir` to `PATH`.
 #[track_caller]
 fn net_run_with(kperf: &Kperf, benchmark: &str, more: &[&str], programs: Option<&Path>) -> Ran {
     let port = Port::take().unwrap();

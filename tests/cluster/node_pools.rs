@@ -1,4 +1,4 @@
-//! Node pools on a real control plane: real kwok, and pods of its controllers as processes.
+//! Node pools on a real control plane, with real kwok controllers whose pods run as local processes.
 
 use std::{collections::BTreeMap, process::Command};
 
@@ -21,7 +21,7 @@ impl World {
         self.client().post(path, object).unwrap().success().unwrap();
     }
 
-    /// Nothing of any pool.
+    /// Asserts that no object of any node pool remains.
     #[track_caller]
     pub(crate) fn assert_nothing_of_pools(&self) {
         assert_eq!(self.items(NODES).len(), 0);
@@ -47,7 +47,7 @@ impl World {
     }
 }
 
-/// As kperf's scenarios have it: on virtual nodes, and only there.
+/// A Deployment that runs only on virtual nodes, as in kperf's scenarios.
 fn deployment(replicas: u32) -> Value {
     json!({
         "metadata": {"name": "benchmark"},
@@ -106,7 +106,7 @@ fn two_hundred_nodes_live_carry_pods_and_go() {
         assert_eq!(node["status"]["capacity"], room, "{node:#}");
         assert_eq!(node["spec"]["taints"][0]["key"], "kperf.io/nodepool");
     }
-    // One controller for all, and each node has its lease.
+    // One controller manages all nodes, and each node has a lease.
     let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods");
     assert_eq!(world.items(&pods).len(), 1);
     eventually("each node has its lease", || {
@@ -167,7 +167,7 @@ fn two_hundred_nodes_live_carry_pods_and_go() {
     let deleted = user.types("vc nodepool delete example").expect(0);
     deleted.says(&["deleted 200 nodes"]);
     println!("{}", deleted.stderr);
-    // The other is untouched: its nodes and controllers are the same ones, ready and running, and pods move there.
+    // The other pool is unaffected: it has the same nodes and controllers, all ready, and the pods move to it.
     assert_eq!(others(), before);
     let pools = user.reads("vc nodepool list");
     assert_eq!(pools.as_array().unwrap().len(), 1);
@@ -222,8 +222,8 @@ fn a_batch_of_pools_comes_and_goes() {
     world.assert_nothing_of_pools();
 }
 
-/// What kperf, or anybody, made under the names that all pools share stays as it is. The controllers get into a namespace
-/// that takes only pods of the strictest kind.
+/// Existing objects with the names that all pools share, created by kperf or anyone else, are left unchanged. The
+/// controllers are admitted to a namespace that enforces the `restricted` Pod Security Standard.
 #[test]
 fn what_was_there_before_is_left_as_it_was() {
     let Some(world) = alone() else { return };

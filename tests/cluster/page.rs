@@ -1,10 +1,10 @@
-//! The page of the exporter `html` in a real browser.
+//! The report of the `html` exporter in a real browser.
 
 use std::process::Command;
 
 use kperf_tests::{kperf, skip_without};
 
-/// Debian's name of it.
+/// The name of the executable on Debian.
 const BROWSER: &str = "chromium";
 
 #[test]
@@ -45,7 +45,7 @@ fn a_page_opens_without_a_request_and_has_the_numbers_of_the_report() {
             kperf.path("browser").display()
         ));
     if nix::unistd::geteuid().is_root() {
-        // It does not start as root otherwise.
+        // Chromium does not start as root without this flag.
         browser.arg("--no-sandbox");
     }
     let ran = browser
@@ -56,7 +56,7 @@ fn a_page_opens_without_a_request_and_has_the_numbers_of_the_report() {
         String::from_utf8_lossy(&ran.stdout),
         String::from_utf8_lossy(&ran.stderr),
     );
-    // What the page's own policy forbids, any request among it, the browser says there.
+    // The browser logs violations of the Content Security Policy, including any network request, to the console.
     assert!(!said.contains(":CONSOLE"), "{said}");
     assert!(shown.contains("default-src 'none'"), "{shown}");
 

@@ -1,11 +1,11 @@
-//! The control plane whose nodes, pods and virtual machines kwok plays.
+//! The shared control plane in which kwok simulates nodes, pods and VMs.
 
 use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
 use kperf_control_plane::{ControlPlane, Options, Seed};
 use kperf_tests::skip;
 
-/// It has what the simulator has by default, as far as profiles ask for it.
+/// Seeded with the simulator's default objects, as far as the profiles need them.
 static PLANE: LazyLock<RwLock<ControlPlane>> = LazyLock::new(|| {
     let options = options().seed(Seed {
         namespaces: 2,
@@ -15,17 +15,17 @@ static PLANE: LazyLock<RwLock<ControlPlane>> = LazyLock::new(|| {
     RwLock::new(ControlPlane::start(options).unwrap())
 });
 
-/// The same, for a test that needs one of its own.
+/// The options of the shared control plane, without the seed, for a test that needs its own instance.
 pub(crate) fn options() -> Options {
     Options::full().nodes(2).kubevirt().own()
 }
 
-/// For a test that is in nobody's way; none where it is to be skipped.
+/// Shares the control plane with other tests. Returns `None` if the test should be skipped.
 pub(crate) fn with_others() -> Option<RwLockReadGuard<'static, ControlPlane>> {
     (!skip("a control plane")).then(|| PLANE.read().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// For a test that looks for things in the whole cluster; none where it is to be skipped.
+/// Locks the control plane for a test that inspects the whole cluster. Returns `None` if the test should be skipped.
 pub(crate) fn alone() -> Option<RwLockWriteGuard<'static, ControlPlane>> {
     (!skip("a control plane")).then(|| PLANE.write().unwrap_or_else(PoisonError::into_inner))
 }

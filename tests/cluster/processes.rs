@@ -1,4 +1,4 @@
-//! The control plane whose pods are processes of this machine.
+//! The shared cluster whose pods run as local processes.
 
 use std::sync::{LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -8,13 +8,13 @@ use kperf_pods::network::required_rights;
 use kperf_tests::{eventually, image, skip};
 use serde_json::{Value, json};
 
-/// Nodes that run pods. Virtual ones come and go with the tests.
+/// The number of nodes that run pods. Tests add and delete virtual nodes in addition to these.
 pub(crate) const NODES: usize = 3;
 
 pub(crate) struct World {
     pub(crate) plane: ControlPlane,
     pub(crate) kubelet: Kubelet,
-    /// Of a user who may launch network benchmarks, and nothing else.
+    /// The kubeconfig path of a user who may only launch network benchmarks.
     pub(crate) launcher: String,
     _programs: tempfile::TempDir,
 }
@@ -50,17 +50,17 @@ static WORLD: LazyLock<RwLock<World>> = LazyLock::new(|| {
     })
 });
 
-/// For a test that keeps to a namespace of its own; none where it is to be skipped.
+/// Shares the cluster, for a test that stays in its own namespace. Returns `None` if the test should be skipped.
 pub(crate) fn with_others() -> Option<RwLockReadGuard<'static, World>> {
     (!skip("a control plane")).then(|| WORLD.read().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// For a test that looks for things in the whole cluster; none where it is to be skipped.
+/// Locks the cluster for a test that inspects all namespaces. Returns `None` if the test should be skipped.
 pub(crate) fn alone() -> Option<RwLockWriteGuard<'static, World>> {
     (!skip("a control plane")).then(|| WORLD.write().unwrap_or_else(PoisonError::into_inner))
 }
 
-/// A user with the rights of the table.
+/// Creates a user with exactly the RBAC permissions that `net launch` requires, and returns its kubeconfig path.
 fn launcher(plane: &ControlPlane) -> String {
     let rbac = "rbac.authorization.k8s.io";
     let rules: Vec<Value> = required_rights()
@@ -82,7 +82,7 @@ fn launcher(plane: &ControlPlane) -> String {
     }
     let kubeconfig = plane.kubeconfig_for_user("net-launcher", &[]).unwrap();
     let client = Client::from_kubeconfig(&kubeconfig).unwrap();
-    // Roles take a moment to be known to the authoriser.
+    // The authoriser needs some time to see new roles.
     eventually("the launcher's rights", || {
         let answer = client.get("/api/v1/nodes").unwrap();
         (answer.status == 200).then_some(()).ok_or(answer.text)
@@ -105,7 +105,7 @@ impl World {
         self.get(path)["items"].as_array().unwrap().clone()
     }
 
-    /// What the pods of a list said, for a failure.
+    /// Returns the status and runner log of every pod listed at `path`, for failure messages.
     pub(crate) fn logs(&self, path: &str) -> String {
         let logs = self.items(path).into_iter().map(|pod| {
             let text = |key: &str| pod["metadata"][key].as_str().unwrap_or_default().to_owned();

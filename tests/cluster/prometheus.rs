@@ -1,4 +1,4 @@
-//! A real Prometheus that looks at an API server answers the queries of a run: at the simulator, and at a real one.
+//! Queries against a real Prometheus that scrapes either the simulator or a real API server.
 
 use std::{fs, path::Path, process::Command};
 
@@ -10,7 +10,7 @@ use kperf_tests::{
 
 use crate::played;
 
-/// A running Prometheus; ends with the value.
+/// A running Prometheus, which is stopped on drop.
 struct Prometheus {
     program: Program,
     url: String,
@@ -18,7 +18,7 @@ struct Prometheus {
 }
 
 impl Prometheus {
-    /// Looks at the API server once a second.
+    /// Starts a Prometheus that scrapes the API server every second.
     fn start(folder: &Path, url: &str, token_text: &str, ca_file: Option<&Path>) -> Self {
         let token = folder.join("token");
         fs::write(&token, token_text).unwrap();
@@ -86,11 +86,12 @@ fn a_profile_of_queries_about_a_real_api_server() {
     let kperf = kperf!();
     let (url, token, ca) = (plane.url(), plane.token().unwrap(), plane.ca_file());
     let prometheus = Prometheus::start(kperf.dir(), url, token, ca.as_deref());
-    // Nobody else lists these.
+    // No other client lists this resource.
     decides(&kperf, prometheus, &plane.kubeconfig(), "podtemplates");
 }
 
-/// ClusterLoader2's measurements by Prometheus, from its own kind of test. They see the jobs of all namespaces.
+/// Runs a ClusterLoader2 test with Prometheus measurements. It needs exclusive access, because the measurements see the
+/// Jobs of all namespaces.
 #[test]
 fn a_test_of_clusterloader2_asks_prometheus() {
     if skip_without(&["prometheus"]) {
@@ -127,14 +128,14 @@ fn a_test_of_clusterloader2_asks_prometheus() {
     ];
     let target = ["--kubeconfig", &kubeconfig, "--prometheus", &address];
     let output = ["--output", "json=r.json"];
-    // Every server takes longer than a microsecond.
+    // No server meets a latency threshold of one microsecond.
     let ran = kperf
         .run(&[&words[..], &target, &output].concat())
         .expect(3);
     assert!(ran.stdout.contains("Latency: Perc99 is"), "{}", ran.stdout);
     let report = kperf.json("r.json");
     validate(&report);
-    // Which verbs came between two looks of Prometheus is chance; that some did is not.
+    // The verbs that occur between two scrapes vary, but there is always at least one.
     let metrics = report["metrics"].as_array().unwrap();
     let medians = metrics
         .iter()
@@ -213,7 +214,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     assert!(ran.stdout.contains("kept"), "{}", ran.stdout);
     let report = kperf.json("r.json");
     validate(&report);
-    // Prometheus extrapolates; what the server says by itself is exact.
+    // Prometheus extrapolates, whereas the counters scraped directly from the server are exact.
     let lists = metric(&report, "lists", &[]).unwrap();
     assert!((100.0..=800.0).contains(&lists), "{lists}");
     let exact = [("verb", "LIST"), ("resource", resource)];
@@ -227,7 +228,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         finding(&report, "prometheus/empty").is_some_and(|message| message.contains("nothing"))
     );
 
-    // One limit is missed.
+    // One threshold fails.
     let missed = file(
         "missed.yaml",
         kperf,
@@ -237,7 +238,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     assert!(ran.stdout.contains("MISSED"), "{}", ran.stdout);
     assert_eq!(kperf.json("r.json")["thresholds"][0]["passed"], false);
 
-    // No values are no pass.
+    // An empty result does not pass.
     let empty = file(
         "empty.yaml",
         kperf,
@@ -251,7 +252,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     );
     validate(&kperf.json("a.json"));
 
-    // What Prometheus does not understand is known before anything runs, by name.
+    // An invalid query is reported by name before the load starts.
     let bad = file(
         "bad.yaml",
         kperf,
@@ -262,13 +263,13 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         .expect(2)
         .says(&["query wrong", "parse error"]);
 
-    // The example is understood by a real one.
+    // A real Prometheus accepts the example queries.
     let example = repository().join("examples/queries/api-server.yaml");
     let ran = audit(&text(&example), &["--last", "1m"]);
     assert!(!ran.stdout.contains("parse error"), "{}", ran.stdout);
     assert!(ran.stdout.contains("api_latency_p99"), "{}", ran.stdout);
 
-    // perfscale-audit's input: none of KubeVirt's metrics are here, so its limits are missed.
+    // An input file of perfscale-audit. There are no KubeVirt metrics here, so its thresholds do not pass.
     let input = kperf.write(
         "perf-audit-input.json",
         r#"{"prometheusScrapeInterval": 1000000000, "thresholdExpectations": {"vmiCreationToRunningSecondsP50": {"value": 45}}}"#,
@@ -280,7 +281,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         ran.stdout
     );
 
-    // Nobody there.
+    // Prometheus is unreachable.
     drop(prometheus);
     let gone = [
         "audit",

@@ -1,4 +1,4 @@
-//! Results at a real Pushgateway.
+//! Export of results to a real Pushgateway.
 
 use kperf_tests::{Pushgateway, kperf};
 

@@ -1,4 +1,4 @@
-//! Plugins in a real registry, that of the distribution project: by its own protocol, and as other tools write and read them.
+//! Plugins in a real OCI registry (the distribution project's): push, pull, and interoperability with other tools.
 
 use std::{
     fs,
@@ -13,7 +13,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_control_plane::GoModule;
 use kperf_tests::{Kperf, Port, Program, Ran, kperf, repository, skip_without};
 
-/// Name and password, and what a registry keeps of them.
+/// `user:password`, and the matching htpasswd entry.
 const ACCOUNT: (&str, &str) = (
     "me:secret",
     "me:$2a$04$VAsQG3iVeH8hc8ra6ifUCeMleaLJsNqeiFECifTVRfJr0HM1tZggi",
@@ -40,7 +40,7 @@ struct Registry {
 }
 
 impl Registry {
-    /// Starts one with its content in `folder`; `more` is of its configuration.
+    /// Starts a registry that stores its content in `directory`. `extra_config` is appended to its configuration file.
     fn start(folder: &Path, more: &str) -> Self {
         let port = Port::take().unwrap();
         let config = folder.join("registry.yaml");
@@ -70,7 +70,7 @@ impl Registry {
         format!("oci://{}/{name}", self.host())
     }
 
-    /// The file with what has this digest.
+    /// Returns the path of the blob with this digest.
     fn blob(&self, digest: &str) -> PathBuf {
         let hex = digest.trim_start_matches("sha256:");
         let blobs = self.folder.join("docker/registry/v2/blobs/sha256");
@@ -78,7 +78,7 @@ impl Registry {
     }
 }
 
-/// Runs it with a cache of its own, so that nothing is known from other tests.
+/// Runs `kperf-host` with the given cache directory, so that nothing is cached from other tests.
 fn run(kperf: &Kperf, cache: &str, arguments: &[&str]) -> Ran {
     let mut command = kperf.command(arguments);
     command.env("KPERF_CACHE_DIR", kperf.path(cache));
@@ -104,12 +104,12 @@ fn a_plugin_runs_by_its_reference() {
     let pushed = run(&kperf, "a", &["plugin", "push", &component(), &name]).expect(0);
     let exact = pushed.stdout.trim().to_owned();
     assert!(exact.contains("/acme/hot-pods@sha256:"), "{exact}");
-    // The same component is the same artifact, whenever it is written.
+    // Pushing the same component again produces the same digest.
     let again = run(&kperf, "a", &["plugin", "push", &component(), &name]).expect(0);
     assert_eq!(again.stdout.trim(), exact);
 
     run(&kperf, "a", &load(&name)).expect(0);
-    // Runners of a group are sent the component.
+    // The runners of a group receive the component.
     let entry = format!("{{shares: 1, plugin: '{name}'}}");
     let group = format!(
         "count: 2\nloadProfile:\n  version: 1\n  specs:\n  - {{total: 10, requests: [{entry}]}}\n"
@@ -131,7 +131,7 @@ fn a_plugin_runs_by_its_reference() {
         fs::read(component()).unwrap()
     );
 
-    // One changed byte is refused by whoever has to fetch it.
+    // A blob with one modified byte is rejected when it is not cached.
     let digest = run(
         &kperf,
         "a",
@@ -148,7 +148,7 @@ fn a_plugin_runs_by_its_reference() {
         .expect(5)
         .says(&["gives other bytes", &digest]);
 
-    // Without the registry, who has run it before can run it again.
+    // A cached plugin still runs when the registry is unreachable.
     registry.program.kill();
     run(&kperf, "a", &load(&name)).expect(0).says(&[
         "cannot reach the registry",
@@ -234,7 +234,7 @@ fn a_lock_refuses_a_tag_that_was_moved() {
         refused.stderr
     );
 
-    // What the message offers works: the locked one by its digest, or a new lock.
+    // Follow the error's suggestions: reference the locked version by digest, and update the lock file.
     kperf.write("load.yaml", &profile(locked.trim()));
     run(&["run", "load.yaml", "--sim"])
         .expect(5)
@@ -243,7 +243,7 @@ fn a_lock_refuses_a_tag_that_was_moved() {
     run(&["run", "load.yaml", "--sim"]).expect(0);
 }
 
-/// The account of `docker login`, and an authority where docker and podman look for it.
+/// Uses the credentials from `docker login`, and a CA certificate in the directory that docker and podman use.
 #[test]
 fn a_private_registry() {
     if skip_without(&["go"]) {
@@ -281,7 +281,7 @@ fn a_private_registry() {
         assert!(!ran.stderr.contains(secret), "{}", ran.stderr);
     }
 
-    // By a name that only a proxy knows, as in many companies.
+    // Use a host name that only the proxy can resolve, as in many corporate networks.
     let far = "registry.example.org";
     kperf.write(
         &format!(".config/containers/certs.d/{far}/ca.crt"),
@@ -298,7 +298,7 @@ fn a_private_registry() {
     let _ = Program::start(command).end().expect(0);
 }
 
-/// The address of a proxy that leads everybody to one server.
+/// Starts an HTTP CONNECT proxy that forwards every connection to `server`, and returns its address.
 fn proxy_to(server: String) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -325,7 +325,7 @@ fn proxy_to(server: String) -> SocketAddr {
     address
 }
 
-/// Other tools write and read the same.
+/// kperf-host runs a plugin that oras pushed, and oras pulls a plugin that kperf-host pushed.
 #[test]
 fn oras_and_kperf_host_share_plugins() {
     if skip_without(&["go"]) {

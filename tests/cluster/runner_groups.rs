@@ -1,4 +1,4 @@
-//! Runner groups on a real control plane, whose pods are processes of the binary under test.
+//! Runner groups on a real control plane, whose pods run as local processes of the binary under test.
 
 use std::{
     fs,
@@ -23,7 +23,7 @@ use crate::{
 const NAMESPACE: &str = "runnergroups-kperf-io";
 
 impl World {
-    /// Nothing has the label of a group, by the API's own word.
+    /// Asserts through the API that no object has a runner group label and that the namespace is deleted.
     #[track_caller]
     fn assert_nothing_left(&self) {
         for resource in [
@@ -47,13 +47,13 @@ impl World {
         assert_eq!(namespace.status, 404, "{}", namespace.text);
     }
 
-    /// What everybody of a group says, for a failure.
+    /// Returns the logs of all runners of a group, for failure messages.
     fn logs_of(&self, group: &str) -> String {
         let selector = format!("labelSelector=kperf-host.io%2Frunner-group%3D{group}");
         self.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods?{selector}"))
     }
 
-    /// The client that a pod with this account would be.
+    /// Returns a client that authenticates as the service account.
     fn as_account(&self, account: &str, folder: &Path) -> Client {
         Client::from_kubeconfig(&self.kubeconfig_of(NAMESPACE, account, folder)).unwrap()
     }
@@ -77,7 +77,8 @@ impl World {
         file
     }
 
-    /// An account that may remove groups whose load stays in one namespace, and nothing beyond that.
+    /// Creates a service account that may only delete groups whose load stays in one namespace, and returns its
+    /// kubeconfig.
     fn remover(&self, folder: &Path) -> PathBuf {
         let make = |path: &str, object: Value| {
             self.client()
@@ -133,7 +134,7 @@ impl World {
     }
 }
 
-/// `rg` with kperf's flag in front of the subcommand.
+/// Runs `rg` with `--kubeconfig` before the subcommand, as kperf accepts it.
 fn run(kperf: &Kperf, world: &World, words: &[&str]) -> Ran {
     let before = ["rg", "--kubeconfig", &admin(&world.plane)];
     let words: Vec<&str> = before.iter().chain(words).copied().collect();
@@ -151,7 +152,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     let Some(world) = alone() else { return };
     let world = &*world;
     let kperf = kperf!();
-    // Six seconds, so that there is time to look and to kill.
+    // Run for six seconds, which leaves time to poll the status and kill a runner.
     mixed(&kperf, |text| {
         text.replace("rate: 40", "rate: 20")
             .replace("total: 200", "total: 120")
@@ -178,7 +179,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     .expect(0);
     made.says(&["runner group mixed is made", "runner group nodes is made"]);
 
-    // A second one of the name is refused, and the first one stays.
+    // A second group with the same name is rejected, and the first group is unaffected.
     run(
         &kperf,
         world,
@@ -187,7 +188,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     .expect(2)
     .says(&["there is a runner group mixed in runnergroups-kperf-io already"]);
 
-    // One is killed when all have begun.
+    // Kill one runner after all runners have started.
     eventually("five runners are ready", || {
         let status = status(&kperf, world, "mixed");
         if status["ready"] == 5 {
@@ -232,7 +233,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     assert_eq!((lines[2][0], lines[2][1]), ("nodes", "2"));
     assert_eq!((lines[1][0], lines[1][1]), ("mixed", "5"));
 
-    // Four reports are the result, the fifth is missed.
+    // The result merges four reports and names the missing runner.
     let result = run(
         &kperf,
         world,
@@ -262,7 +263,7 @@ fn two_groups_one_of_which_loses_a_runner() {
         (&json!(4), &json!(1))
     );
 
-    // kperf's own output of the other group.
+    // The result of the other group, in kperf's format.
     let flat = run(
         &kperf,
         world,
@@ -277,10 +278,11 @@ fn two_groups_one_of_which_loses_a_runner() {
     pods(world);
     waited_for(&kperf, world);
 
-    // Each goes alone, and the namespace with the last.
+    // Groups are deleted independently. The namespace is deleted with the last group.
     run(&kperf, world, &["delete", "nodes"]).expect(0);
     assert_eq!(status_names(&kperf, world), ["mixed"]);
-    // Nobody needs rights in the whole cluster for a load that stays in a namespace, and its rights there go with it.
+    // Deleting a group whose load stays in one namespace needs no cluster-wide access to roles. The group's roles in
+    // that namespace are deleted too.
     let remover = world.remover(kperf.dir());
     kperf
         .run(&[
@@ -306,7 +308,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     assert_eq!(seeded.len(), 20, "what is not of the group stays");
 }
 
-/// Who waits for the end looks at the server as well.
+/// Checks that `rg run --wait` also scrapes the server metrics.
 fn waited_for(kperf: &Kperf, world: &World) {
     kperf.write(
         "waited.yaml",
@@ -336,9 +338,9 @@ fn waited_for(kperf: &Kperf, world: &World) {
         })
         .map(|one| one["value"].as_f64().unwrap())
         .sum();
-    // Nobody else lists them: controllers did when they began, and watch since then.
+    // No other client lists service accounts: the controllers listed them at startup and only watch them afterwards.
     assert_eq!(counted, 120.0, "{:#}", report["metrics"]);
-    // Making the group is not in it, unless that is said.
+    // The requests that create the group are outside the measurement window, unless a finding reports otherwise.
     let all = report["metrics"].as_array().unwrap().iter();
     let made = all
         .filter(|one| one["name"] == "server_requests" && one["labels"]["resource"] == "jobs")
@@ -361,7 +363,7 @@ fn status_names(kperf: &Kperf, world: &World) -> Vec<String> {
         .collect()
 }
 
-/// The reports as they lie in the cluster, merged by the command for files.
+/// Reads the runners' reports from their ConfigMaps and merges them with the `merge` command.
 fn by_hand(kperf: &Kperf, world: &World, group: &str) -> Value {
     let selector = format!(
         "labelSelector=kperf-host.io%2Frunner-group%3D{group},kperf-host.io%2Fpart%3Dreport"
@@ -387,7 +389,7 @@ fn by_hand(kperf: &Kperf, world: &World, group: &str) -> Value {
     numbers(&kperf.json("by-hand.json"))
 }
 
-/// What was measured, histograms included.
+/// Extracts the measurements of a report, including the histograms.
 fn numbers(report: &Value) -> Value {
     let phases: Vec<Value> = report["phases"]
         .as_array()
@@ -405,7 +407,7 @@ fn numbers(report: &Value) -> Value {
     json!([report["overall"], report["series"], phases])
 }
 
-/// What the account of a group may do, and what not; asked with its own token.
+/// Checks the allowed and the denied requests of a group's service account, using its token.
 fn rights(kperf: &Kperf, world: &World) {
     let client = world.as_account("mixed", kperf.dir());
     let own = format!("/api/v1/namespaces/{NAMESPACE}");
@@ -443,7 +445,7 @@ fn rights(kperf: &Kperf, world: &World) {
     assert_eq!(answer.status, 403, "DELETE {secret}: {}", answer.text);
 }
 
-/// The Job's pods are on both nodes, restricted, and carry what the file says.
+/// Checks that the Job's pods are spread over all nodes, run as non-root, and have the settings from the group's file.
 fn pods(world: &World) {
     let selector = "labelSelector=kperf-host.io%2Frunner-group%3Dmixed";
     let pods = world.items(&format!("/api/v1/namespaces/{NAMESPACE}/pods?{selector}"));

@@ -1,5 +1,5 @@
-//! Scenarios and warm-ups whose load comes from pods: real kwok plays the pool's nodes, and the kubelet runs kwok and
-//! the runners as processes on its own.
+//! Scenarios and warm-ups whose load comes from runner pods. Real kwok simulates the pool's nodes, and the test kubelet
+//! runs kwok and the runners as local processes.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -14,7 +14,7 @@ use crate::{
 const NAMESPACE: &str = "runnergroups-kperf-io";
 const JOBS: &str = "/apis/batch/v1/namespaces/runnergroups-kperf-io/jobs";
 
-/// The Job of a scenario's group, once it is there.
+/// Waits for the Job of the scenario's runner group and returns it.
 #[track_caller]
 fn job(world: &World, scenario: &mut Program) -> Value {
     scenario.until("a runner group", || {
@@ -49,7 +49,7 @@ fn assert_no_runners(world: &World) {
     assert_eq!(world.client().get(&namespace).unwrap().status, 404);
 }
 
-/// A shortened scenario with two runners.
+/// Starts a shortened scenario with two runners.
 fn scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> Program {
     let words = "bench node10_job1_pod100 --runner-image kperf-host:test --runner-flowcontrol workload-low:500 \
                  --rg-affinity pool=load --runners 2 --nodes 2 --pods 10 --result result.json \
@@ -59,7 +59,7 @@ fn scenario(kperf: &Kperf, kubeconfig: &str, total: &str) -> Program {
     kperf.start(&words)
 }
 
-/// At the same time, as two users would: the namespace goes with the last group.
+/// Both run concurrently, as if started by two users. The namespace is deleted with the last group.
 #[test]
 fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
     let Some(world) = alone() else { return };
@@ -72,7 +72,8 @@ fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
     let mut words: Vec<&str> = words.split_whitespace().collect();
     words.push(kubeconfig);
 
-    // What is there while it runs. The warm-up's group comes later, as it has the same kind of name.
+    // Capture the objects during the run. Start the warm-up after the Job is found, because its group has the same name
+    // prefix.
     let job = job(&world, &mut running);
     let mut warming = kperf.start(&words);
     let group = job["metadata"]["name"].as_str().unwrap().to_owned();
@@ -80,12 +81,12 @@ fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
     let of = |path: &str| world.items(&format!("{path}?{selector}"));
     let roles = of("/apis/rbac.authorization.k8s.io/v1/clusterroles");
     let schemas = of("/apis/flowcontrol.apiserver.k8s.io/v1/flowschemas");
-    // Both are over before anything is judged, so that neither goes on in the next test.
+    // Wait for both processes before any assertion, so that neither keeps running during the next test.
     let (ran, warmed) = (running.end(), warming.end());
     let logs = world.logs(&format!("/api/v1/namespaces/{NAMESPACE}/pods"));
     let (ran, warmed) = (ran.expect(0), warmed.expect(0));
 
-    // Two pods where they may be, an account that may list and nothing else, and the priority.
+    // Expect two pods with the node affinity, a service account that may only list, and the FlowSchema's precedence.
     assert_eq!(job["spec"]["completions"], 2);
     let pod = &job["spec"]["template"]["spec"];
     assert_eq!(pod["containers"][0]["image"], "kperf-host:test");
@@ -94,7 +95,7 @@ fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
         affinity.contains("pool") && affinity.contains("load"),
         "{affinity}"
     );
-    // One for all of them, or one for each: only what they allow matters.
+    // The rules may be in one role or in several; only the permissions matter.
     let mut rules: Vec<&Value> = roles
         .iter()
         .flat_map(|role| role["rules"].as_array().unwrap())
@@ -135,7 +136,7 @@ fn a_scenario_and_a_warm_up_from_pods_of_the_cluster() {
     world.assert_nothing_of_pools();
 }
 
-/// Ctrl-C: the runners report what they have, and are gone.
+/// After Ctrl-C, the runners report partial results and are deleted.
 #[test]
 fn an_interrupted_scenario_takes_its_runners_along() {
     let Some(world) = alone() else { return };
@@ -152,7 +153,7 @@ fn an_interrupted_scenario_takes_its_runners_along() {
             serde_json::from_str(answer.json()["data"]["start"].as_str().unwrap_or_default())
                 .map_err(|why| why.to_string())?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap();
-        // Ten requests a second.
+        // Allow two seconds of load at 10 req/s.
         let begun = start["start_unix_us"].as_u64().unwrap() + 2_000_000;
         let is_so = u128::from(begun) < now.as_micros();
         is_so.then_some(()).ok_or(start.to_string())
@@ -172,7 +173,8 @@ fn an_interrupted_scenario_takes_its_runners_along() {
     world.assert_nothing_of_pools();
 }
 
-/// SIGKILL leaves no time for anything: the runners, the pool and the namespaces are found by the run, and go.
+/// SIGKILL prevents any cleanup. `cleanup` finds the runners, the node pool and the namespaces by run ID and deletes
+/// them.
 #[test]
 fn a_killed_scenario_is_cleaned_up_after_with_its_runners() {
     let Some(world) = alone() else { return };
@@ -181,7 +183,7 @@ fn a_killed_scenario_is_cleaned_up_after_with_its_runners() {
     let mut running = scenario(&kperf, kubeconfig, "100000");
     let job = job(&world, &mut running);
     running.kill();
-    // Pods that would take an hour to end: one that carries the run's label, and one that does not.
+    // Add two pods with a grace period of one hour: one with the run label and one without.
     let nodes = world.items("/api/v1/nodes");
     let names = nodes
         .iter()
@@ -222,7 +224,7 @@ fn a_killed_scenario_is_cleaned_up_after_with_its_runners() {
     world.assert_nothing_of_pools();
 }
 
-/// A scenario end to end: nodes that real kwok plays, a Job of the real controller, requests to the real API server.
+/// An end-to-end scenario with nodes simulated by real kwok, the real Job controller and a real API server.
 #[test]
 fn node10_job1_pod100_on_virtual_nodes() {
     let Some(world) = alone() else { return };
@@ -259,7 +261,7 @@ fn node10_job1_pod100_on_virtual_nodes() {
         .as_object()
         .unwrap();
     assert_eq!(by_url.len(), 3, "{by_url:#?}");
-    // The Job came, its pods ended on virtual nodes, and it went.
+    // At least one Job was created, completed on the virtual nodes, and was deleted.
     let report = kperf.json("report.json");
     let metrics = report["metrics"].as_array().unwrap();
     let completed = metrics.iter().find(|m| m["name"] == "jobs_completed");

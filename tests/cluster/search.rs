@@ -1,4 +1,4 @@
-//! What a search says of a real API server.
+//! Bottleneck detection of `search` against a real API server.
 
 use std::{
     hint,
@@ -10,7 +10,7 @@ use std::{
 use kperf_control_plane::{ControlPlane, Options, Seed};
 use kperf_tests::{kperf, report::metric};
 
-/// A server that shares its cores cannot use most of them itself, and is at its limit all the same.
+/// A server that shares its CPU cores with other processes is saturated although its own CPU usage is low.
 #[test]
 fn other_work_on_the_cores_is_seen() {
     let kperf = kperf!();
@@ -51,7 +51,7 @@ fn other_work_on_the_cores_is_seen() {
         is_over.store(true, Ordering::Relaxed);
         ran
     });
-    // Either the server has no core, or who asks it has none.
+    // Either the server or the load generator is starved of CPU.
     let is_seen = [
         "the processors of the API server",
         "on which the server runs too",

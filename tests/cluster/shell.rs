@@ -1,4 +1,4 @@
-//! Completions in a real shell.
+//! Shell completions in a real shell.
 
 use std::process::Command;
 
@@ -18,7 +18,7 @@ fn bash_completes_a_command() {
         "{}",
         String::from_utf8_lossy(&checked.stderr)
     );
-    // What a user gets who presses Tab.
+    // Call the completion function as bash does when the user presses Tab.
     let function = text
         .split_whitespace()
         .skip_while(|word| *word != "-F")

@@ -5,13 +5,14 @@ use std::process::Command;
 use kperf_host::terminal::full_screen::FullScreen;
 use kperf_tests::{Kperf, kperf, skip_without};
 
-/// Of util-linux; gives a program a terminal and writes down what appears there.
+/// `script` from util-linux runs a program in a pseudo-terminal and records its output.
 const TERMINAL: &str = "script";
 
 const PICTURE_BEGINS: &str = "\x1b[?1049h";
 const PICTURE_ENDS: &str = "\x1b[?1049l";
 
-/// What a terminal of so many columns and rows shows while a command runs on it. Its settings are the same afterwards.
+/// Runs a command in a terminal of the given size and returns the recorded output. Asserts that the terminal settings
+/// are restored.
 #[track_caller]
 fn seen_on_a_terminal(
     kperf: &Kperf,
@@ -24,7 +25,7 @@ fn seen_on_a_terminal(
         .chain(command.get_args())
         .map(|word| word.to_str().unwrap())
         .collect();
-    // A terminal of nobody has no size.
+    // A pseudo-terminal without a parent terminal has no size, so set one.
     let commands = format!(
         "stty rows {rows} cols {columns}; stty -g > before; {}; ended=$?; stty -g > after; exit $ended",
         words.join(" ")
@@ -67,7 +68,7 @@ fn a_picture_fills_the_terminal_and_leaves_it_as_it_was() {
         for part in ["Response", "Messages", "99 % within"] {
             assert!(picture.contains(part), "{part}: {picture}");
         }
-        // What was said meanwhile comes behind it, then the summary, and the answer at the very end.
+        // The live view is followed by the messages logged during the run, then the summary, and the result last.
         assert!(!before.contains("verdict") && !picture.contains("verdict"));
         let numbers = after.find("300 sent").expect("a summary");
         let answer = after.find("verdict ").expect("an answer");

@@ -1,4 +1,4 @@
-//! Any bytes as a log to replay: refused, or sent to its end.
+//! Fuzzes audit log replay: arbitrary bytes are either rejected or replayed to the end.
 #![no_main]
 
 use kperf_sdk::testing;

@@ -1,4 +1,4 @@
-//! Any texts as a test config of ClusterLoader2 and the template that it names, with a NUL between them.
+//! Fuzzes the ClusterLoader2 parser. The input is a test config and the template it references, separated by a NUL.
 #![no_main]
 
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! Any bytes as a plugin: refused with an error, or a plugin that says who it is.
+//! Fuzzes plugin loading: arbitrary bytes either fail with a printable error or load as a plugin.
 #![no_main]
 
 use std::sync::LazyLock;

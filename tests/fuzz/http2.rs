@@ -1,4 +1,4 @@
-//! Any bytes as what an HTTP/2 server answers.
+//! Fuzzes the HTTP/2 client with arbitrary bytes from the server.
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;

@@ -1,4 +1,4 @@
-//! Any texts as a configuration of kube-burner and the template that it names, with a NUL between them.
+//! Fuzzes the kube-burner parser. The input is a configuration and the template it references, separated by a NUL.
 #![no_main]
 
 use kube_burner::{Config, read};

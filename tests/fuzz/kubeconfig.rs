@@ -1,4 +1,5 @@
-//! Any text as a kubeconfig: an error, or a target. Nothing that it names is read, run or asked.
+//! Fuzzes kubeconfig parsing: arbitrary text yields an error or a target. No referenced file is read, no credential
+//! plugin is run and no server is contacted.
 #![no_main]
 
 use std::sync::LazyLock;

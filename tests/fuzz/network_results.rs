@@ -1,4 +1,4 @@
-//! Any bytes as the results of a network benchmark: judged and shown.
+//! Fuzzes parsing, evaluating and rendering the results file of a network benchmark.
 #![no_main]
 
 use kperf_host::network::{Limits, conclude, facts};

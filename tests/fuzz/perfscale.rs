@@ -1,4 +1,5 @@
-//! Any texts as a workload of perfscale-load-generator and the template that it names, with a NUL between them.
+//! Fuzzes the perfscale-load-generator parser. The input is a workload and the template it references, separated by a
+//! NUL.
 #![no_main]
 
 use kubevirt_density::{Config, Plan};

@@ -1,4 +1,4 @@
-//! Any text as a load profile, a runner group and a configuration.
+//! Fuzzes parsing arbitrary text as a load profile, a runner group and a configuration.
 #![no_main]
 
 use std::path::Path;
@@ -11,7 +11,7 @@ fuzz_target!(|text: &str| {
     if let Ok(read) = profile::parse(text, file, true)
         && let Ok(resolved) = read.profile.resolve()
     {
-        // What is handed to runners is written from what was read.
+        // Runners receive a re-serialised copy of the parsed profile, so it must round-trip.
         let written = read.profile.to_yaml(&resolved).expect("it can be written");
         if let Err(error) = profile::parse(&written, file, false) {
             panic!("{error}\n{written}");

@@ -1,4 +1,4 @@
-//! Any bytes as a report: merged, compared and shown.
+//! Fuzzes merging, comparing and rendering reports.
 #![no_main]
 
 use kperf_report::Report;

@@ -1,4 +1,4 @@
-//! Any text as what a program for network benchmarks wrote: an error, or numbers that can be true.
+//! Fuzzes the output parsers of network tools: arbitrary text yields an error or finite, non-negative metrics.
 #![no_main]
 
 use fortio::{FortioHttp, FortioTcp};

@@ -1,9 +1,9 @@
-//! Exit code, summary, JUnit, page and report say the same of a run.
+//! The exit code, the summary, and the JUnit, HTML and JSON reports agree on the result of a run.
 
 use kperf_tests::{Kperf, kperf, repository, signal};
 use serde_json::{Value, json};
 
-/// Runs a load, and returns its report; all outputs have to fit `code` and `outcome`, also after a merge.
+/// Runs a load and returns its report. All outputs must match `code` and `outcome`, also after a merge.
 fn run(code: i32, outcome: &str, arguments: &[&str]) -> Value {
     let kperf = kperf!();
     let run = [&["run", "--sim"], arguments].concat();
@@ -16,7 +16,7 @@ fn run(code: i32, outcome: &str, arguments: &[&str]) -> Value {
     report
 }
 
-/// Runs a command, and returns its report; all outputs have to fit `code` and `outcome`.
+/// Runs a command and returns its report. All outputs must match `code` and `outcome`.
 #[track_caller]
 fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]) -> Value {
     let outputs = ["json=r.json", "junit=r.xml", "html=r.html"];
@@ -34,7 +34,7 @@ fn assert_consistent(kperf: &Kperf, code: i32, outcome: &str, arguments: &[&str]
     assert_eq!(is_green, code == 0, "{junit}");
     let message = answer["message"].as_str().unwrap();
     assert!(ran.stdout.contains(message), "{}", ran.stdout);
-    // It begins with a capital letter there.
+    // Skip the first letter, which the HTML report capitalises.
     let on_page = message.get(1..).unwrap_or_default().replace('<', "&lt;");
     assert!(read("r.html").contains(&on_page), "{message}");
     report
@@ -57,7 +57,7 @@ fn a_load_without_a_success_is_no_answer() {
     let arguments = [&LOAD[..], &fails].concat();
     let report = run(3, "no-answer", &arguments);
     assert_eq!(report["overall"]["succeeded"], 0);
-    // Even if the limit is about something that was kept.
+    // The result is inconclusive even with a threshold that is met.
     let limit = ["--threshold", "achieved_rate > 0"];
     run(3, "no-answer", &[&arguments[..], &limit].concat());
 }
@@ -110,7 +110,7 @@ fn late_sends_do_not_excuse_server_errors() {
     let mut words: Vec<&str> = words.split_whitespace().collect();
     words.extend(["errors ratio < 1%", "--kubeconfig", sim.kubeconfig()]);
     let mut load = kperf.start_load(&words);
-    // The pause is the fault: requests that are due meanwhile are sent late.
+    // Pause the process, so that the requests scheduled during the pause are sent late.
     signal(load.id(), "STOP");
     std::thread::sleep(std::time::Duration::from_secs(1));
     signal(load.id(), "CONT");

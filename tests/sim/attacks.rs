@@ -1,5 +1,5 @@
-//! What hostile authors of plugins try, through the real binary: nothing is harmed, and the user reads why. The table in
-//! SECURITY.md is this one.
+//! Attacks by malicious plugins, run through the real binary. No attack causes damage, and the user is told why it was
+//! denied. The table in SECURITY.md is generated from this file.
 
 use std::io::Write as _;
 
@@ -12,15 +12,15 @@ use kperf_tests::{
 };
 use serde_json::{Value, json};
 
-/// One thing that a plugin tries on a server that is not the run's own.
+/// An attack by a plugin on a server that the run does not own.
 struct Attack {
-    /// As SECURITY.md says it.
+    /// The description in SECURITY.md.
     what: &'static str,
-    /// Tries it.
+    /// Runs the attack.
     run: fn(&Tried<'_>) -> Ran,
-    /// Exit code.
+    /// The expected exit code.
     code: i32,
-    /// The sentence for the user, or the part of it that matters.
+    /// The expected message, or its relevant part.
     says: &'static str,
 }
 
@@ -461,7 +461,7 @@ const ATTACKS: &[Attack] = &[
     },
 ];
 
-/// A server that can be harmed, and a user.
+/// A simulator to attack, and the CLI that runs the attacks.
 struct Tried<'a> {
     kperf: &'a Kperf,
     sim: &'a SimServer,
@@ -471,7 +471,7 @@ fn plugin(kind: &str) -> String {
     scripted(kind).display().to_string()
 }
 
-/// A generator in name, whose one function is loops within loops: compilers take the cube of their number.
+/// Builds a stub generator whose only function consists of nested loops. Compile time is cubic in the number of loops.
 fn hard_to_compile() -> Vec<u8> {
     const LOOPS: usize = 6000;
     const VARIABLES: usize = 1000;
@@ -538,12 +538,12 @@ impl Tried<'_> {
         self.kperf(&[&words, flags].concat())
     }
 
-    /// What the user shows to the server.
+    /// Returns the user's bearer token.
     fn token(&self) -> String {
         token(self.sim)
     }
 
-    /// What a plugin may have harmed: the objects that every attack above is about.
+    /// Reads the objects that the attacks target, to detect changes to them.
     fn looked_at(&self) -> Vec<String> {
         let steps = json!([
             {"op": "get", "version": "v1", "kind": "Namespace", "name": "ns-1"},
@@ -601,7 +601,7 @@ fn what_hostile_plugins_try_harms_nothing_and_is_said() {
     kperf.assert_clean(sim.kubeconfig(), None);
 }
 
-/// The table of what is refused is made from the attacks above. `KPERF_WRITE=1` writes it anew.
+/// The table is generated from `ATTACKS`. Set `KPERF_WRITE=1` to regenerate it.
 #[test]
 fn the_table_in_security_md_is_what_is_tested() {
     let path = repository().join("SECURITY.md");
@@ -613,7 +613,7 @@ fn the_table_in_security_md_is_what_is_tested() {
     for attack in ATTACKS {
         let says = match attack.says {
             "" => "nothing: it has no effect".to_owned(),
-            // As a code span that holds backticks.
+            // A code span that contains backticks needs double backticks.
             says if says.contains('`') => format!("`` {says} ``"),
             says => format!("`{says}`"),
         };
@@ -630,7 +630,7 @@ fn the_table_in_security_md_is_what_is_tested() {
     );
 }
 
-/// A generator reads the moment it is opened, which is before the target is.
+/// A generator reads its files when it is opened, which happens before the target is opened.
 #[test]
 fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
     let kperf = kperf!();
@@ -641,11 +641,11 @@ fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
         .map(|word| word.trim_matches(['"', ',']))
         .find(|word| word.starts_with("https://"))
         .unwrap();
-    // From a file it is a stranger's.
+    // A plugin that is loaded from a file is untrusted.
     let component = kperf_plugins::find("replay").unwrap().wasm();
     std::fs::write(kperf.path("mine.wasm"), component).unwrap();
     std::fs::create_dir(kperf.path("given")).unwrap();
-    // Each says what it read by the path that it asks for.
+    // The path that the generator requests reveals the content of the file.
     kperf.write("given/token", "0 GET /t0k3n\n");
     kperf.write("given/trace", "0 GET /harmless\n");
     let read = |file: &str| {
@@ -674,7 +674,8 @@ fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
     assert!(!format!("{}{}", denied.stdout, denied.stderr).contains("t0k3n"));
 }
 
-/// The program is first asked when the server is: no request is sent by a generator that could have read the token before.
+/// The exec credential plugin first runs when the server is contacted. A generator that could have read the token
+/// before then must not send any request.
 #[test]
 fn a_generator_of_a_stranger_reads_no_token_of_a_login_program() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! What authors of plugins are told about their mistakes, and what their own arrival times come to.
+//! Diagnostics for plugin authors, and generators that schedule their own requests.
 
 use std::fs;
 
@@ -9,7 +9,7 @@ fn run(kperf: &Kperf, words: &str) -> Ran {
     kperf.run(&words.split(' ').collect::<Vec<_>>())
 }
 
-/// The plugins `bursts.wasm` and `bursts_shared.wasm`, in the folder of a test.
+/// Creates a test directory with the plugins `bursts.wasm` and `bursts_shared.wasm`.
 fn with_bursts() -> Kperf {
     let kperf = kperf!();
     for name in ["bursts", "bursts_shared"] {
@@ -32,7 +32,7 @@ fn a_schedule_is_sent_once_by_any_number_of_threads() {
         assert_eq!(report["overall"]["succeeded"], 1000, "{plugin}");
         let phase = &report["phases"][0];
         assert_eq!(phase["settings"]["shards"], shards, "{plugin}");
-        // The bursts need 62 calls of the generator. A call counts only if it was slow, as a few are on a busy machine.
+        // The bursts take 62 generator calls. Only slow calls are counted, and a few are slow on a busy machine.
         let starved = phase["counters"]["feed_starved"].as_u64();
         assert!(starved.unwrap_or(0) < 30, "{plugin}: {starved:?}");
     }
@@ -88,7 +88,7 @@ fn validate_refuses_what_run_refuses() {
         }
     }
 
-    // Only a run knows if it has queries that bring the number.
+    // `validate` only warns, because a run may have queries that provide the metric.
     let profile = format!(
         "version: 1\nthresholds: ['respnse p99 <= 1s']\nspecs:\n- {{requests: [{list}]}}\n"
     );

@@ -1,4 +1,4 @@
-//! What goes away during a load: its server, its terminal, its time, its credentials.
+//! Disruptions during a load: server outages, a closed terminal, timeouts and expired credentials.
 
 use std::{os::unix::fs::PermissionsExt as _, process::Command};
 
@@ -10,7 +10,7 @@ use kperf_tests::{
 
 const GET: [&str; 4] = ["run", "--plugin", "stale_get", "--output=json=r.json"];
 
-/// Begins a load on a server, which then goes away for good.
+/// Starts a load, then stops its server permanently.
 fn without_server(kperf: &Kperf, flags: &[&str]) -> Program {
     let sim = kperf.sim(&[]);
     let server = ["--kubeconfig", sim.kubeconfig(), "--server-metrics=off"];
@@ -19,7 +19,7 @@ fn without_server(kperf: &Kperf, flags: &[&str]) -> Program {
     load
 }
 
-/// Its clients would hear of failed dials for days.
+/// Otherwise the clients would report dial errors for days.
 #[test]
 fn a_total_is_given_up_when_the_server_stays_away() {
     let kperf = kperf!();
@@ -34,7 +34,7 @@ fn a_total_is_given_up_when_the_server_stays_away() {
     assert!(why.contains("no connection to the server for 1 s"), "{why}");
 }
 
-/// It lasts as long as was asked for, and what was never sent has no good times.
+/// The load runs for its full duration, and requests that were never sent must not count as fast.
 #[test]
 fn no_limit_is_kept_by_arrivals_that_were_never_sent() {
     let kperf = kperf!();
@@ -75,7 +75,7 @@ fn a_load_ends_with_its_time() {
     assert!(ran.stdout.contains("\"total\""), "{}", ran.stdout);
 }
 
-/// A server that has stopped answering holds nobody up: neither who has set a time, nor who ends the wait.
+/// With an unresponsive server, both `--drain` and a signal end the wait for responses.
 #[test]
 fn answers_are_not_waited_for_much_longer_than_the_load() {
     let kperf = kperf!();
@@ -91,7 +91,7 @@ fn answers_are_not_waited_for_much_longer_than_the_load() {
     ]
     .concat();
     let drained = [&load[..], &["--duration=1s", "--drain=1s"]].concat();
-    // Without one success nothing was measured.
+    // No request succeeded, so the result is inconclusive.
     let _ = kperf.run(&drained).expect(3);
     let report = kperf.json("r.json");
     validate(&report);
@@ -112,7 +112,7 @@ fn answers_are_not_waited_for_much_longer_than_the_load() {
     assert!(finding(&kperf.json("r.json"), "self-check/given-up").is_some());
 }
 
-/// As `nohup` starts it.
+/// Starts the load with SIGHUP ignored, as `nohup` does.
 #[test]
 fn a_load_outlives_its_terminal_if_told_to() {
     let kperf = kperf!();
@@ -134,13 +134,13 @@ fn a_load_outlives_its_terminal_if_told_to() {
     let _ = load.end().expect(0);
 }
 
-/// That a token has ended is only known by the 401, as it has no expiry.
+/// The token has no expiry time, so only the 401 response shows that it is no longer valid.
 #[test]
 fn a_refused_token_is_renewed() {
     let kperf = kperf!();
     let port = Port::take().unwrap();
     let address = format!("127.0.0.1:{}", port.number());
-    // Each server takes a token of its own, and writes it down.
+    // Each simulator accepts a different token, which it writes to the kubeconfig.
     let start = || {
         let mut sim = kperf.start(&["sim", "--listen", &address, "--kubeconfig=sim"]);
         sim.until_line("the simulator's URL", |line| line.contains("http"));

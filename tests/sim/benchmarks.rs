@@ -1,5 +1,4 @@
-//! Benchmarks against the simulator: what they measure, what they may, and that nothing of them is left, however they
-//! end.
+//! Benchmarks against the simulator: their measurements, their permissions, and cleanup however they end.
 
 mod density;
 mod ends;

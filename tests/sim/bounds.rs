@@ -1,4 +1,4 @@
-//! What a stranger hands over that would take forever, or all memory: refused soon, in a sentence that names it.
+//! Untrusted input that would exhaust time or memory is rejected quickly, with an error that names the input.
 
 use kperf_tests::{kperf, plugin::endless_schema};
 
@@ -19,7 +19,7 @@ fn a_schema_that_never_ends_is_refused() {
 #[test]
 fn documents_that_are_nested_without_end_are_refused() {
     let kperf = kperf!();
-    // The first key makes them profiles for `validate`.
+    // The `version` key makes `validate` treat these files as profiles.
     let deep = format!("version: 1\na: {}", "[".repeat(400_000));
     let mut growing = String::from("version: 1\na0: &a0 [x, x, x, x, x, x, x, x, x]\n");
     for level in 1..20 {
@@ -47,13 +47,13 @@ fn documents_that_are_nested_without_end_are_refused() {
             let ran = kperf.run(command).expect(2);
             ran.says(&[name, says]);
         }
-        // Read by another parser, with limits of its own.
+        // A kubeconfig is read by a different parser, which has its own limits.
         let ran = kperf.run(&["cleanup", "--kubeconfig", name, "--list"]);
         ran.expect(4).says(&[name]);
     }
 }
 
-/// These are rendered as templates before they are YAML, so plugins read them.
+/// These files are rendered as templates before they are parsed as YAML, so plugins parse them.
 #[test]
 fn workloads_that_are_nested_without_end_are_refused() {
     let kperf = kperf!();

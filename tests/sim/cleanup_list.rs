@@ -18,7 +18,7 @@ fn create(client: &Client, path: &str, kind: &str, name: &str, run: &str, mut ob
     client.post(path, &object).unwrap().success().unwrap();
 }
 
-/// The run and its entries, for each line.
+/// Returns the run ID and the leftover objects from each line of `cleanup --list`.
 fn list(user: User<'_>) -> Vec<(String, String)> {
     let stdout = user.types("cleanup --list").expect(0).stdout;
     let lines = stdout.lines().map(|line| {

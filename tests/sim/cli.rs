@@ -1,4 +1,4 @@
-//! Bad input: one sentence that names file, line and key, and the right exit code.
+//! Invalid input produces the right exit code and one message that names the file, line and key.
 
 use kperf_tests::kperf;
 
@@ -112,7 +112,7 @@ fn exit_codes_of_the_table() {
         .run(&["run", "--plugin", "quorum_list"])
         .expect(2)
         .says(&["--sim"]);
-    // Nothing listens there.
+    // Nothing listens on this port.
     kperf
         .run(&[
             "run",
@@ -167,7 +167,7 @@ fn flags_do_not_override_several_specs() {
         .says(&["CLI flag overrides are not allowed when config has multiple specs"]);
 }
 
-/// Flags that say how to read `--plugin` or `--profile` are refused beside the other one.
+/// Flags that apply to `--plugin` are rejected with `--profile`, and vice versa.
 #[test]
 fn flags_of_plugins_and_of_profiles_do_not_mix() {
     let kperf = kperf!();
@@ -187,7 +187,7 @@ fn flags_of_plugins_and_of_profiles_do_not_mix() {
         .says(&["--lenient"]);
 }
 
-/// A zero that was typed is not replaced by a default; one in the file is, as in kperf.
+/// As in kperf, a zero in the file is replaced by the default, but a zero in a flag is not.
 #[test]
 fn zeros_of_flags_are_errors() {
     let kperf = kperf!();
@@ -208,7 +208,7 @@ fn zeros_of_flags_are_errors() {
             .expect(2)
             .says(&[&format!("{flag}: {says}")]);
     }
-    // The way to make a run by duration from a profile with a total.
+    // `--total 0` turns a profile with a total into a run with a fixed duration.
     let by_duration = ["--total", "0", "--duration", "1", "--rate", "20"];
     run(&[&by_duration[..], &["--output", "json=r.json"]].concat()).expect(0);
     let counters = &kperf.json("r.json")["phases"][0]["counters"];
@@ -268,7 +268,7 @@ fn kperfs_own_ways_of_calling_the_runner() {
         kperf.run(arguments).expect(0);
         assert_eq!(kperf.json("r.json")["aggregated"]["total"], 5);
     }
-    // Not kperf's own, and as useful here.
+    // kperf has no `--server-metrics`, but the flag works here too.
     let load = [
         "runner", "run", "--config", "p.yaml", "--sim", "--result", "r.json",
     ];
@@ -290,7 +290,7 @@ fn kperfs_own_ways_of_calling_the_runner() {
         .says(&["--kubeconfig is empty", "--in-cluster"]);
 }
 
-/// An error that quotes its cause is not followed by the cause.
+/// If an error message includes its cause, the cause is not appended again.
 #[test]
 fn causes_are_said_once() {
     let kperf = kperf!();
@@ -339,7 +339,7 @@ fn every_number_of_a_load_can_be_limited_and_no_other() {
     ran.says(&["pod_startup p99 < 1s", "can never be kept", "achieved_rate"]);
 }
 
-/// Results that nobody can read are lost, whoever printed them.
+/// Output that cannot be written is lost, so every command must report the error.
 #[test]
 #[cfg(target_os = "linux")]
 fn a_full_disk_behind_standard_output_is_said() {

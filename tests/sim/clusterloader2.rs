@@ -1,4 +1,4 @@
-//! Tests of ClusterLoader2 mean here what they mean there.
+//! ClusterLoader2 tests have the same semantics here as in ClusterLoader2.
 
 mod components;
 
@@ -16,7 +16,8 @@ use kperf_tests::{
 
 use crate::server_side::prometheus::prometheus;
 
-/// As `ExecuteStep` in ClusterLoader2's `simple_test_executor.go`: the first measurement waits for what the second creates.
+/// As in `ExecuteStep` in ClusterLoader2's `simple_test_executor.go`. The first measurement waits for an object that
+/// the second creates.
 #[test]
 fn measurements_of_a_step_go_on_at_the_same_time() {
     let kperf = kperf!();
@@ -40,8 +41,8 @@ fn measurements_of_a_step_go_on_at_the_same_time() {
     }
 }
 
-/// As in ClusterLoader2's `wait_for_controlled_pods.go`: having its pods at the end does not save a Deployment that had them
-/// too late.
+/// As in ClusterLoader2's `wait_for_controlled_pods.go`: a Deployment whose pods start too late fails, even if they are
+/// running at the end.
 #[test]
 fn each_controller_has_a_time_limit_of_its_own() {
     let kperf = kperf!();
@@ -127,8 +128,8 @@ fn a_process_killed_for_lack_of_memory_fails_a_test() {
     assert!(written.contains("ClusterOOMsTracker"), "{written}");
 }
 
-/// `LoadTestOverrides` decodes files into `interface{}`, where all numbers are floats; `unpackStringValue` keeps whole numbers of
-/// the environment.
+/// `LoadTestOverrides` decodes files into `interface{}`, so all their numbers are floats. `unpackStringValue` keeps
+/// integers from the environment as integers.
 #[test]
 fn variables_have_the_types_that_clusterloader2_gives_them() {
     let kperf = kperf!();
@@ -145,7 +146,7 @@ fn variables_have_the_types_that_clusterloader2_gives_them() {
     assert!(ran.stdout.contains("Sleep n2e+06"), "{}", ran.stdout);
 }
 
-/// `SLOMeasurement` is two measurements, of which one is only there.
+/// `SLOMeasurement` consists of two measurements, one of which is available only with Prometheus.
 #[test]
 fn slos_are_asked_of_a_prometheus() {
     let kperf = kperf!();
@@ -174,7 +175,7 @@ fn slos_are_asked_of_a_prometheus() {
     assert!(documents.contains("DnsLookupLatency"), "{documents}");
 }
 
-/// perfscale-load-generator reads its files with `sigs.k8s.io/yaml`, and two defaults from the environment.
+/// perfscale-load-generator parses its files with `sigs.k8s.io/yaml`, and takes two defaults from the environment.
 #[test]
 fn workloads_of_perfscale_mean_what_they_mean_there() {
     let kperf = kperf!();
@@ -183,7 +184,7 @@ fn workloads_of_perfscale_mean_what_they_mean_there() {
         "name: on\ntype: burst\ncount: 010\nobject:\n  templateFile: o.yaml\n\
          \x20 inputVars: {namespace: ns, containerPrefix: '', containerTag: '', isReady: yes}\n",
     );
-    // An object without a kind is refused.
+    // The object has a kind only if the variables are as expected, and is rejected otherwise.
     kperf.write(
         "o.yaml",
         "apiVersion: v1\nkind: {{if and .isReady (eq .containerPrefix \"mine\") (eq .containerTag \"devel\")}}ConfigMap{{end}}\n\
@@ -196,8 +197,8 @@ fn workloads_of_perfscale_mean_what_they_mean_there() {
     let _ = kperf.run(&["run", "workload.yaml", "--dry-run"]).expect(2);
 }
 
-/// ClusterLoader2's clients send 100 requests a second for each 100 nodes, after 200 at once (`client_config.go`), and its patches
-/// are two requests (`objects.go`).
+/// ClusterLoader2's clients are limited to 100 req/s per 100 nodes, with a burst of 200 (`client_config.go`). Each
+/// patch takes two requests (`objects.go`).
 #[test]
 fn objects_are_changed_as_fast_as_the_clients_of_clusterloader2_send() {
     let kperf = kperf!();
@@ -226,7 +227,7 @@ fn objects_are_changed_as_fast_as_the_clients_of_clusterloader2_send() {
     assert!(seconds > 0.95, "{seconds}");
 }
 
-/// `processEvent` in ClusterLoader2's `job_lifecycle_latency.go` takes the times of the API.
+/// `processEvent` in ClusterLoader2's `job_lifecycle_latency.go` uses the timestamps of the API objects.
 #[test]
 fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
     let kperf = kperf!();
@@ -265,7 +266,7 @@ fn jobs_are_timed_in_whole_seconds_as_by_clusterloader2() {
     );
 }
 
-/// `runner.go` of kperf opens all connections with the rate of the first spec (`WithClientQPSOpt`).
+/// kperf's `runner.go` opens all connections with the rate of the first spec (`WithClientQPSOpt`).
 #[test]
 fn a_rate_that_kperf_would_not_reach_is_said() {
     let kperf = kperf!();
@@ -283,7 +284,7 @@ fn a_rate_that_kperf_would_not_reach_is_said() {
     assert!(!ran.stderr.contains("specs[1].rate"), "{}", ran.stderr);
 }
 
-/// A test with these steps, which may create pods, on a small simulator. Returns what it says.
+/// Runs a test with these steps, which may create pods, on a small simulator. Returns its stdout.
 fn run_steps(steps: &[&str], exit_code: i32) -> String {
     let kperf = kperf!();
     let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: late, initialDelay: 300ms, qpsLoad: {qps: 50}}]";
@@ -337,7 +338,7 @@ fn generic_objects_count_by_their_namespace_and_their_first_condition() {
     }
 }
 
-/// The first program must not keep the time limit of the second from running.
+/// The first command must not delay the timeout of the second.
 #[test]
 fn each_program_has_its_time_from_its_own_start() {
     let step = "measurements: [{method: Exec, identifier: long, params: {command: [sleep, 2]}}, \
@@ -346,7 +347,7 @@ fn each_program_has_its_time_from_its_own_start() {
     assert!(said.contains("`sleep 1.9` failed"), "{said}");
 }
 
-/// `CreateObject` and `getReplicaCountOfNewObject` of ClusterLoader2 allow both.
+/// ClusterLoader2's `CreateObject` and `getReplicaCountOfNewObject` allow both cases.
 #[test]
 fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
     let phase = |replicas: u32, object: &str| {
@@ -361,7 +362,7 @@ fn objects_that_exist_and_kinds_that_do_not_fail_no_step() {
     run_steps(&[TWO_PODS, &format!("phases: [{mixed}]")], 0);
 }
 
-/// Both have the status 409, and the host keeps only 20 messages.
+/// Both errors have status 409, and the host keeps only 20 error messages.
 #[test]
 fn objects_that_exist_hide_no_conflict() {
     let phase = |replicas: u32, objects: &[(&str, &str)]| {
@@ -381,7 +382,7 @@ fn objects_that_exist_hide_no_conflict() {
     assert!(said.contains("cannot be fulfilled"), "{said}");
 }
 
-/// ClusterLoader2's `scheduling_throughput.go` counts the pods that are there, from 0.
+/// ClusterLoader2's `scheduling_throughput.go` counts the existing pods, starting from 0.
 #[test]
 fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
     let throughput = |params: &str| {
@@ -412,7 +413,7 @@ fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
     assert!(said.contains("the unfinished last interval"), "{said}");
 }
 
-/// A Prometheus by which the 99th percentile of everything is 2 s. Returns its URL.
+/// Starts a mock Prometheus that returns a p99 of 2 s for every query. Returns its URL.
 fn prometheus_of_two_seconds() -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

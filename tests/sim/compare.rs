@@ -1,15 +1,15 @@
-//! `compare`: reports of real runs before and after the server became slower.
+//! `compare` with the reports of real runs from before and after a server slowdown.
 
 use std::{fs::Permissions, os::unix::fs::PermissionsExt as _, process::Command};
 
 use kperf_tests::{Kperf, kperf, report::metric};
 
-/// Runs of a simulator that waits so long before it answers; their reports are in the folder.
+/// Runs a load three times against a simulator with this latency, and writes the reports to `directory`.
 fn runs(kperf: &Kperf, folder: &str, latency: &str) {
     for run in 0..3 {
         let faults = format!("latency={latency}");
         let output = format!("json={folder}/{run}.json");
-        // So few that no run on a busy machine calls itself invalid.
+        // Few requests, so that the load generator is not saturated even on a busy machine.
         let words = "run --plugin stale_get --sim --total 40 --client 10 --sim-faults";
         let words: Vec<&str> = words.split(' ').collect();
         let _ = kperf
@@ -87,7 +87,7 @@ fn what_is_no_report_is_named() {
     }
 }
 
-/// The file names say nothing: the newest runs are in the folder that comes first.
+/// Runs are not ordered by file name: the newest runs are in the directory that sorts first.
 #[test]
 fn a_history_says_in_which_run_it_became_worse() {
     let kperf = kperf!();
@@ -124,7 +124,7 @@ fn a_history_says_in_which_run_it_became_worse() {
     assert!(!junit.contains("<failure"), "{junit}");
 }
 
-/// One run on each side is no evidence, whoever asks for it.
+/// One run on each side is not enough evidence, and every output format must say so.
 #[test]
 fn without_an_answer_nothing_is_green() {
     let kperf = kperf!();
@@ -148,14 +148,14 @@ fn without_an_answer_nothing_is_green() {
     assert!(read("c.html").contains(">after/0</td>"));
 }
 
-/// Two servers that `examples/ci/gate` compares with each other, as a pipeline would.
+/// Runs `examples/ci/gate` to compare two servers, as a CI pipeline would.
 struct Gate {
     kperf: Kperf,
     other: Kperf,
 }
 
 impl Gate {
-    /// `generator` is what the script finds as `kperf-host`; `$BINARY` is the real one.
+    /// `generator` is the shell script that the gate runs as `kperf-host`. In it, `$BINARY` is the real binary.
     fn new(generator: &str) -> Self {
         let (kperf, other) = (kperf!(), kperf!());
         let binary = kperf.command(&[]).get_program().to_owned();
@@ -165,7 +165,7 @@ impl Gate {
         Self { kperf, other }
     }
 
-    /// How it ends, and what it prints.
+    /// Returns the exit code and stdout of the gate.
     fn run(&self, profile: &str, latencies: [&str; 2]) -> (Option<i32>, String) {
         let [before, after] = latencies.map(|latency| format!("latency={latency}"));
         let one = self.kperf.sim(&["--faults", &before]);
@@ -193,7 +193,7 @@ fn the_example_of_a_gate_stops_a_slower_server() {
     assert!(said.contains("(5 runs before, 5 after)**"), "{said}");
 }
 
-/// As on a machine whose cores others use: it gets one for a third of the time.
+/// Simulates a busy machine: the load generator runs for only a third of the time.
 #[test]
 fn the_gate_is_not_open_while_the_generator_has_no_core_of_its_own() {
     let gate = Gate::new(

@@ -63,7 +63,7 @@ specs:
         .expect(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["failed"], 0);
-    // Three watchers of 197 writes, of which the first and the last may be missed.
+    // Three watchers receive 197 writes each. The earliest and latest writes may be missed.
     let deliveries = &distribution(&report, "watch_delivery")["times"]["count"];
     assert!(
         (300..=591).contains(&deliveries.as_u64().unwrap()),

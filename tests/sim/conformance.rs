@@ -1,4 +1,4 @@
-//! The simulator answers as a real API server does: one table of cases, which `cluster` asks the real one.
+//! The simulator responds as a real API server does. The `cluster` tests run the same cases against a real server.
 
 #[test]
 fn the_simulator_answers_by_the_table() -> anyhow::Result<()> {

@@ -1,4 +1,5 @@
-//! Files as editors, shells and programs save them: all are read alike, and what is not read is told with its cause.
+//! Input files are accepted in the encodings that editors, shells and programs use. An unreadable file is reported with
+//! the cause.
 
 use std::fs;
 
@@ -7,13 +8,13 @@ use kperf_tests::{Kperf, kperf};
 const PROFILE: &str = "version: 1\ndescription: für alle\nspecs:\n  - total: 10\n    requests:\n      - shares: 1\n        \
                        staleList: {version: v1, resource: pods}\n";
 const JOB: &str = "jobs:\n  - name: density\n    objects: [{objectTemplate: c.yml, replicas: 2}]\n";
-/// As Python writes JSON.
+/// Uses a surrogate pair escape, as Python's JSON encoder does.
 const OBJECT: &str = r#"{"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "c-{{.Replica}}"},
  "data": {"a": "\ud83d\ude00"}}"#;
 const QUERIES: &str = "queries:\n  - name: up\n    expr: up\n";
 const TRACE: &str = "0 GET /api/v1/nodes/node-1\n0.01 GET /api/v1/nodes/node-2\n";
 
-/// In UTF-16 as PowerShell writes it, in the other order without a mark, and in UTF-8 with one.
+/// Encodes `text` as UTF-16LE with a BOM (as PowerShell does), as UTF-16BE without a BOM, and as UTF-8 with a BOM.
 fn saved(text: &str) -> [Vec<u8>; 3] {
     let windows = text.replace('\n', "\r\n");
     let marked = format!("\u{feff}{windows}");
@@ -24,7 +25,7 @@ fn saved(text: &str) -> [Vec<u8>; 3] {
     ]
 }
 
-/// Writes all files again in the given form.
+/// Writes all files in the encoding with this index in the result of [`encode`].
 fn save(kperf: &Kperf, form: usize, files: &[(&str, &str)]) {
     for (name, text) in files {
         fs::write(kperf.path(name), &saved(text)[form]).unwrap();
@@ -68,7 +69,7 @@ fn files_are_read_alike_however_they_were_saved() {
             "trace.txt: 2 requests",
         ]);
         let _ = kperf.run(&["merge", "a.json", "b.json"]).expect(0);
-        // One run on each side is no answer.
+        // A comparison of one run on each side is inconclusive.
         let compared = kperf.run(&["compare", "a.json", "b.json"]).expect(3);
         assert!(compared.stdout.contains("load p50"), "{}", compared.stdout);
     }
@@ -83,7 +84,7 @@ fn a_log_is_sent_although_its_first_line_is_cut_or_empty() {
         )
     };
     let log = format!("{}\n{}\n{}\n", event(0), event(1), event(2));
-    // Within a character, as `tail -c` does.
+    // Cut inside a multi-byte character, as `tail -c` can.
     let cut = log.find('ü').unwrap() + 1;
     fs::write(kperf.path("cut.log"), &log.as_bytes()[cut..]).unwrap();
     kperf.write("blank.log", &format!("\n{log}"));
@@ -129,7 +130,7 @@ fn messages_name_the_cause_the_line_and_the_key() {
     ] {
         fs::write(kperf.path(file), bytes).unwrap();
         let ran = kperf.run(&["validate", file]).expect(2);
-        // What a benchmark says is in its summary.
+        // A benchmark's errors are printed in its summary, on stdout.
         let said = ran.stdout + &ran.stderr;
         assert!(said.contains(says), "{says}\n---\n{said}");
     }

@@ -1,4 +1,4 @@
-//! Exporters are swapped without rebuilding, and none of them can hurt the run.
+//! Exporters can be swapped without a rebuild, and a failing exporter does not affect the run.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -24,7 +24,7 @@ fn a_run_into_a_file() {
     assert_eq!(kperf.json("a.json")["overall"]["sent"], 100);
 }
 
-/// The kept component was built from types of the report that lacked `intervals`, as if that field had come later.
+/// The stored component was built with report types that lack `intervals`, as if that field had been added later.
 #[test]
 fn a_field_that_is_added_breaks_no_compiled_exporter() {
     let kperf = kperf!();
@@ -66,14 +66,15 @@ fn exporters_name_their_files_in_a_directory() {
     assert_eq!(data["dataItems"][0]["unit"], "ms");
     assert_eq!(junit, "junit.xml");
 
-    // `out` is a directory now, and a document does not go into one.
+    // `out` is now a directory, which the json exporter cannot write to.
     kperf
         .run(&[&arguments[..], &["--output", "json=out"]].concat())
         .expect(5)
         .says(&["json", "directory"]);
 }
 
-/// In a folder an exporter writes results and nothing else; what it was refused is said, also when it does not say so.
+/// An exporter may write only result files to a directory. A denied write is reported even if the exporter ignores the
+/// error.
 #[test]
 fn a_folder_is_safe_from_its_exporter() {
     let kperf = kperf!();
@@ -137,7 +138,7 @@ fn a_folder_is_safe_from_its_exporter() {
 #[test]
 fn a_dead_gateway_costs_an_exit_code_and_nothing_else() {
     let kperf = kperf!();
-    // Nobody listens there.
+    // Nothing listens on this port.
     let push = "pushgateway=http://127.0.0.1:1";
     let ran = kperf
         .run(&[
@@ -255,7 +256,7 @@ fn a_strangers_exporter_goes_by_its_own_name() {
         .run(&[&run[..], &["hostile-exporter.misbehave=no"]].concat())
         .expect(0);
     assert!(kperf.path("x.txt").exists());
-    // What it did not finish is not kept, and that is said.
+    // An unfinished output is discarded, with an error message.
     std::fs::remove_file(kperf.path("x.txt")).unwrap();
     kperf
         .run(&[&run[..], &["hostile-exporter.misbehave=no-finish"]].concat())
@@ -264,7 +265,8 @@ fn a_strangers_exporter_goes_by_its_own_name() {
     assert!(!kperf.path("x.txt").exists());
 }
 
-/// One client sends 200 a second at most where a thousand are due: how long each takes says nothing of how long they waited.
+/// One client can send at most 200 req/s, but 1000 req/s are scheduled. Service times do not include the resulting
+/// wait.
 #[test]
 fn kperfs_latencies_hold_what_requests_waited() {
     let kperf = kperf!();
@@ -280,11 +282,11 @@ fn kperfs_latencies_hold_what_requests_waited() {
     assert!(response > 5.0 * service, "{response} {service}");
 }
 
-/// The pre-0.3.5 form of kperf.
+/// The format of kperf before 0.3.5.
 #[test]
 fn kperfs_older_forms() {
     let kperf = kperf!();
-    // Only a profile may ask for what is not there.
+    // Only a profile may request an object that does not exist.
     kperf.write(
         "p.yaml",
         "version: 1\nspecs:\n- total: 10\n  requests:\n  - shares: 1\n    quorumGet: {version: v1, resource: nodes, name: nobody}\n",
@@ -307,7 +309,7 @@ fn kperfs_older_forms() {
     assert_eq!(result["errorStats"]["responseCodes"]["404"], 10);
 }
 
-/// A server that keeps the bodies of requests, and answers them by their number.
+/// Starts a server that records request bodies. `respond` maps the index of a request to the response body.
 fn receiver(answer: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -323,7 +325,7 @@ fn receiver(answer: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>)
                 }
                 head.push_str(&std::mem::take(&mut line));
             }
-            // A connection that was only tried.
+            // The client only checked that the port is open.
             if head.is_empty() {
                 continue;
             }
@@ -342,7 +344,7 @@ fn receiver(answer: fn(usize) -> Value) -> (SocketAddr, Arc<Mutex<Vec<String>>>)
     (address, heard)
 }
 
-/// An index answers for each document of a request.
+/// A bulk response has a status for each document of the request.
 #[test]
 fn documents_that_an_index_had_no_time_for_are_sent_again() {
     let (address, heard) = receiver(|number| {

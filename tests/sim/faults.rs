@@ -1,4 +1,4 @@
-//! Servers that stall, say no, hang up or cut short: runs end in time and count what happened.
+//! Server faults (stalls, rejections, resets, truncated responses): the run finishes on time and counts the failures.
 
 use kperf_tests::{Kperf, kperf};
 use serde_json::Value;
@@ -44,8 +44,9 @@ fn only_errors(report: &Value, allowed: &[&str]) -> u64 {
     errors.values().filter_map(Value::as_u64).sum()
 }
 
-/// Every arrival came due, and was sent or counted as dropped: a machine that is busy with other work may
-/// come to some of the last ones only when the time is over. Returns how many were sent, most of them all.
+/// Asserts that every arrival was scheduled and then either sent or counted as dropped. A busy machine may not reach
+/// the last arrivals before the duration ends. Returns the number of requests sent, which must be at least half of
+/// `arrivals`.
 #[track_caller]
 fn all_came_due(report: &Value, arrivals: u64) -> u64 {
     let sent = report["overall"]["sent"].as_u64().unwrap();
@@ -55,7 +56,7 @@ fn all_came_due(report: &Value, arrivals: u64) -> u64 {
     sent
 }
 
-/// Open loop: a server that stands still for a second is seen by everyone who came in that second.
+/// In an open loop, a 1 s server stall delays every request that is scheduled during the stall.
 #[test]
 fn a_stall_shows_in_the_response_time() {
     let kperf = kperf!();
@@ -85,7 +86,7 @@ fn a_stall_shows_in_the_response_time() {
     let findings = report["findings"].as_array().unwrap();
     let is_said = |code: &str| findings.iter().any(|finding| finding["code"] == code);
     assert!(is_said("self-check/clients-busy"), "{findings:?}");
-    // Only as many as there are clients were out when the server stopped; the others were late.
+    // When the server stalled, at most one request per client was in flight; the other requests were sent late.
     assert!(counter(&report, "late") >= 300, "{report:#}");
 }
 
@@ -112,7 +113,8 @@ fn goaway_is_not_an_error() {
         "{}",
         report["overall"]["errors"]
     );
-    // One after 50 requests, and a few that were under way. A busy machine does not send all that came due.
+    // The server sends GOAWAY after 50 requests, plus a few in flight. A busy machine does not send every scheduled
+    // request.
     let least = (counter(&report, "sent") / 70).max(1);
     for name in ["goaways", "redials"] {
         let counters = &report["phases"][0]["counters"];
@@ -130,7 +132,7 @@ fn refusals_are_a_class_of_their_own() {
         report["overall"]["succeeded"].as_u64().unwrap() + failed,
         500
     );
-    // Their times are in no percentile, which a reader is told.
+    // Failed requests are excluded from the percentiles, and a finding reports this.
     let findings = report["findings"].as_array().unwrap();
     let codes: Vec<&Value> = findings.iter().map(|finding| &finding["code"]).collect();
     assert!(
@@ -163,7 +165,7 @@ fn retries_wait_as_told_and_count_once() {
     );
     assert_eq!(report["overall"]["sent"], 40);
     assert!(counter(&report, "retries") >= 1);
-    // The wait is part of the response time.
+    // The response time includes the Retry-After delay.
     assert!(percentile(&report, "response_time", "p100") >= 1_000_000_000);
 }
 
@@ -185,7 +187,8 @@ fn resets_are_connection_errors() {
 
 #[test]
 fn truncated_bodies_are_failures() {
-    // In HTTP/2 the server resets the stream, which is no fault of the connection; HTTP/1.1 has but the connection.
+    // In HTTP/2 the server resets only the stream, which is not a connection error. In HTTP/1.1 it must close the
+    // connection.
     for (more, class) in [
         (&[][..], "http2-protocol/INTERNAL_ERROR"),
         (&["--disable-http2"], "connection/"),
@@ -212,7 +215,7 @@ fn a_stalled_server_ends_at_the_deadline() {
     only_errors(&report, &["connection/request deadline exceeded"]);
 }
 
-/// 64 clients on one connection that carries 8 streams.
+/// 64 clients share one connection that allows 8 concurrent streams.
 #[test]
 fn a_stream_limit_is_no_deadlock() {
     let kperf = kperf!();
@@ -237,7 +240,7 @@ fn a_stream_limit_is_no_deadlock() {
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 2000);
 }
 
-/// The server goes away for good: the run ends in time, and what was measured is kept.
+/// When the server stops permanently, the run finishes on time and keeps its measurements.
 #[test]
 fn a_dead_server_does_not_hang_the_run() {
     let kperf = kperf!();

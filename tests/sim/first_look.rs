@@ -1,4 +1,4 @@
-//! Names that lead nowhere are told before a load, with those that were meant.
+//! The preflight check reports missing resources and objects before the load starts, and suggests alternatives.
 
 use kperf_tests::kperf;
 
@@ -45,7 +45,7 @@ fn what_is_not_there_is_said_before_the_load() {
         let run: Vec<&str> = run.into_iter().chain(words).collect();
         kperf.run(&run).expect(code).says(&[said]);
     }
-    // A profile may measure just that.
+    // A profile may request a missing object on purpose, so it only gets a warning.
     kperf.write(
         "none.yaml",
         "version: 1\nspecs:\n- total: 5\n  requests:\n  - shares: 1\n    staleGet: {version: v1, resource: nodes, name: none}\n",

@@ -1,10 +1,10 @@
-//! What a load asks for and how the answers are read, in each format that API servers write.
+//! Requests and response parsing for each content type that API servers support.
 
 use kperf_tests::{kperf, report::metric};
 
 const PODS: [(&str, &str); 2] = [("verb", "LIST"), ("resource", "pods")];
 
-/// In CBOR, rows and YAML, the token of the next page stands elsewhere than in JSON.
+/// The continue token is in a different place in CBOR, Table and YAML responses than in JSON.
 #[test]
 fn all_pages_of_a_list_are_one_request_in_every_format() {
     let kperf = kperf!();
@@ -30,7 +30,7 @@ fn all_pages_of_a_list_are_one_request_in_every_format() {
     }
 }
 
-/// A watch list succeeds only if the bookmark at its end was understood.
+/// A watch list succeeds only if its final bookmark is decoded.
 #[test]
 fn a_watch_list_is_read_in_cbor_and_depends_on_the_servers_version() {
     let kperf = kperf!();

@@ -1,8 +1,7 @@
-//! Files in the formats of other tools, held to what was written before: their programs go on reading them.
+//! Golden-file tests for output in other tools' formats, so that existing consumers can still read it.
 //!
-//! Numbers differ from run to run, so outlines are compared: digits are 0, a duration is `0s` in whatever unit it was
-//! written, and of a list each shape is there once.
-//! `KPERF_BLESS=1` writes them anew.
+//! Values differ between runs, so the output is normalised before the comparison: numbers become 0, durations in any
+//! unit become `0s`, and an array keeps one element of each shape. Set `KPERF_BLESS=1` to regenerate the golden files.
 
 use std::fs;
 
@@ -21,7 +20,7 @@ fn without_digits(text: &str) -> String {
             c => plain.push(c),
         }
     }
-    // Part of a number, and not always there.
+    // A number does not always have a fractional part.
     plain.replace("0.0", "0")
 }
 
@@ -39,7 +38,7 @@ fn outline(value: &Value) -> Value {
                     shapes.push(shape);
                 }
             }
-            // Some lists begin with what took longest.
+            // Some arrays are sorted by latency, so their order varies between runs.
             shapes.sort_by_cached_key(Value::to_string);
             Value::from(shapes)
         }
@@ -84,7 +83,7 @@ fn results_of_kperf() {
         .run(&[&words[..], &["--result", "run.json"]].concat())
         .expect(0);
     assert_json("kperf-runner-run.json", &kperf.json("run.json"));
-    // Many, or a kind of request that is one in twelve may not be among them.
+    // Send many requests, so that a request type with a share of 1 in 12 is included.
     let words = ["bench", "node10_job1_pod100", "--sim", "--total", "400"];
     let ran = kperf
         .run(&[&words[..], &["--rate", "1000"]].concat())
@@ -101,7 +100,7 @@ fn files_of_clusterloader2() {
     assert_files(&kperf, &words, "clusterloader2");
 }
 
-/// What ClusterLoader2 writes of its measurements besides that of pods.
+/// Covers the ClusterLoader2 measurements other than the pod measurement.
 #[test]
 fn files_of_clusterloader2s_measurements() {
     let kperf = kperf!();
@@ -112,7 +111,7 @@ fn files_of_clusterloader2s_measurements() {
     assert_files(&kperf, &words, "measurements");
 }
 
-/// Runs a test of ClusterLoader2, and looks at its files.
+/// Runs a ClusterLoader2 test and compares its output files with the golden files.
 #[track_caller]
 fn assert_files(kperf: &Kperf, words: &[&str], golden: &str) {
     let outputs = ["--output", "perf_data=reports/", "--output", "junit=j.xml"];
@@ -124,7 +123,7 @@ fn assert_files(kperf: &Kperf, words: &[&str], golden: &str) {
     files.sort();
     let names: Vec<String> = files.iter().map(|name| without_digits(name)).collect();
     assert_as_before(&format!("{golden}/files"), &(names.join("\n") + "\n"));
-    // `MetricsForE2E` has whatever the server shows.
+    // Skip `MetricsForE2E`: its content depends on the metrics that the server exposes.
     for file in files
         .iter()
         .filter(|file| !file.starts_with("MetricsForE2E"))

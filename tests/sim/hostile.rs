@@ -1,5 +1,5 @@
-//! Plugins that misbehave, through the real binary: one clear sentence, the right exit code, and what was
-//! measured before is in the report.
+//! Misbehaving plugins, run through the real binary: the error message is clear, the exit code is correct, and the
+//! report keeps the earlier measurements.
 
 use kperf_tests::{kperf, plugin::hostile};
 
@@ -8,7 +8,7 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
     let kperf = kperf!();
     let component = hostile("generator");
     let component = component.to_str().unwrap();
-    // What is sent is whatever the guest made before; only `trap-midway` makes something first.
+    // Only requests that the guest produced before failing are sent, and only `trap-midway` produces any.
     for (misbehave, says) in [
         ("loop", "limit of 250 ms"),
         ("grow", "its limit is 16 MiB"),
@@ -21,7 +21,7 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
         ("open-loop", "limit of"),
     ] {
         let set = format!("misbehave={misbehave}");
-        // Little memory, so that the guest that grows meets this limit before that of time.
+        // Use a low memory limit, so that the growing guest reaches it before the call times out.
         let memory = if misbehave == "grow" { "16" } else { "256" };
         let ran = kperf
             .run(&[
@@ -41,7 +41,7 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
         for part in [says, "hostile"] {
             assert!(all.contains(part), "{misbehave}: no `{part}` in\n{all}");
         }
-        // What is of use to nobody but the guest's author stays out.
+        // Details that only help the plugin's author are not printed.
         for noise in ["panicked at src/", "RUST_BACKTRACE"] {
             assert!(!all.contains(noise), "{misbehave}: {all}");
         }
@@ -80,7 +80,7 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
     );
 }
 
-/// A plugin that names objects by chance must not meet its own objects in the next phase.
+/// A plugin that generates random object names must not collide with its own objects in the next phase.
 #[test]
 fn chance_differs_from_phase_to_phase_and_repeats_with_the_run() {
     let kperf = kperf!();
@@ -192,7 +192,7 @@ fn a_generator_that_wants_the_network_is_refused_before_it_runs() {
         .run(&["run", "--plugin", "outgoing.wasm", "--sim", "--total", "1"])
         .expect(5);
     ran.says(&["outgoing.wasm", "wasi:http/outgoing-handler"]);
-    // A plugin may import WASI's sockets, but they reach nothing.
+    // A plugin may import WASI sockets, but cannot connect.
     let component = hostile("generator");
     let server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let connect = format!("misbehave=connect {}", server.local_addr().unwrap());

@@ -1,4 +1,4 @@
-//! Which part of the host may use which: between crates, and between the folders of one crate.
+//! Dependency rules of the host: between crates, and between the modules of a crate.
 
 use std::{
     collections::BTreeSet,
@@ -10,7 +10,7 @@ fn host() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../host")
 }
 
-/// Rust sources and manifests below a folder.
+/// Reads all Rust sources and manifests under a directory.
 fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     let mut open = vec![folder.to_owned()];
     let mut found = Vec::new();
@@ -31,7 +31,7 @@ fn sources(folder: &Path) -> Vec<(PathBuf, String)> {
     found
 }
 
-/// Files that name `word` although they are not below one of `allowed`.
+/// Returns the files outside the `allowed` paths whose code contains `word`.
 fn strangers(word: &str, allowed: &[&str]) -> Vec<PathBuf> {
     let host = host();
     let files = sources(&host).into_iter();
@@ -51,17 +51,17 @@ fn strangers(word: &str, allowed: &[&str]) -> Vec<PathBuf> {
 #[test]
 fn each_room_keeps_to_its_own() {
     for (word, allowed) in [
-        // Only the command line knows its flags, and nobody calls back into it.
+        // Only the CLI layer defines flags, and no other layer depends on it.
         (
             "clap",
             &["src/cli", "src/cli.rs", "src/main.rs", "Cargo.toml"][..],
         ),
-        // (WASI has a `cli` as well.)
+        // WASI also has a `cli` module.
         (
             "cli::",
             &["src/cli", "src/cli.rs", "src/main.rs", "runtime"],
         ),
-        // Only the runtime knows how plugins are run.
+        // Only the runtime depends on Wasmtime.
         ("wasmtime", &["runtime"]),
     ] {
         assert_eq!(strangers(word, allowed), Vec::<PathBuf>::new(), "{word}");
@@ -136,7 +136,7 @@ fn host_and_plugins_share_libraries_only_through_sdk() {
     }
 }
 
-/// Names right after `crate::`, also those of a group: `crate::{a::B, c}` names `a` and `c`.
+/// Returns the first path segment after each `crate::`, including in groups: `crate::{a::B, c}` gives `a` and `c`.
 fn named_modules(code: &str) -> BTreeSet<String> {
     let mut names = BTreeSet::new();
     for rest in code.split("crate::").skip(1) {
@@ -168,7 +168,8 @@ fn first_word(text: &str) -> String {
     text.chars().take_while(is_part).collect()
 }
 
-/// Top to bottom: each folder uses only those after it.
+/// The top-level modules of each crate, from the highest layer to the lowest. A module may use only those listed after
+/// it.
 const FOLDERS: [(&str, &[&str]); 2] = [
     (
         "src",

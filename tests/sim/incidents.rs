@@ -1,11 +1,11 @@
-//! Who suffers from an incident, as the answer of a run says it.
+//! The impact of an incident, as reported in the result of a run.
 
 use std::{fs, path::Path};
 
 use kperf_tests::{Ran, kperf, report::metric};
 use serde_json::json;
 
-/// A load that reads one object, and nothing else.
+/// A background load that only reads one object.
 fn quiet(limits: &[&str]) -> serde_json::Value {
     json!([{"name": "reads", "rate": 20, "client": 40, "limits": limits, "requests": [
         {"shares": 1, "staleGet": {"version": "v1", "resource": "nodes", "name": "node-1"}},
@@ -27,7 +27,7 @@ fn the_answer_says_who_suffered_and_how_much() {
     let incident = json!({"incident": "everybody lists", "variables": {"clients": 1}, "quiet": quiet(&["response p50 < 5ms"]),
         "times": {"before": "8s", "during": "8s", "after": "8s"}, "happens": [storm]});
     kperf.write("incident.yaml", &incident.to_string());
-    // 400 clients of a server that answers 200 requests a second wait for two seconds each.
+    // With 400 clients and a server capacity of 200 req/s, each request waits 2 s.
     let run = [
         "run",
         "incident.yaml",

@@ -1,4 +1,4 @@
-//! Configurations of kube-burner do what kube-burner 2.7.3 does with them, as its source has it.
+//! kube-burner configurations behave as they do in kube-burner 2.7.3, according to its source code.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ const DEFINITION: &str = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResou
     \x20 names: {plural: things, singular: thing, kind: Thing, listKind: ThingList}\n\
     \x20 versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object}}}]\n";
 
-/// A simulator, and a folder with templates.
+/// A simulator and a directory with object templates.
 struct Case {
     kperf: Kperf,
     server: SimServer,
@@ -37,7 +37,7 @@ impl Case {
         Self { kperf, server }
     }
 
-    /// Runs jobs at fifty objects a second, unless they say otherwise; the report is `r.json`.
+    /// Runs the jobs at 50 objects/s, unless a job sets its own rate. Writes the report to `r.json`.
     fn run(&self, mut file: Value, words: &[&str]) -> Ran {
         for job in file["jobs"].as_array_mut().unwrap() {
             for key in ["qps", "burst"] {
@@ -56,7 +56,7 @@ impl Case {
         Client::from_kubeconfig(Path::new(self.server.kubeconfig())).unwrap()
     }
 
-    /// Names of all objects of a kind, but for those of the simulator itself.
+    /// Returns the names of the objects at `path`, excluding the simulator's own objects.
     fn names(&self, path: &str) -> Vec<String> {
         let list = self.client().get(path).unwrap().success().unwrap().json();
         let items = list["items"].as_array().unwrap().iter();
@@ -74,7 +74,7 @@ fn elapsed(report: &Value, job: &str) -> f64 {
     metric(report, "job_elapsed", &[("job", job)]).unwrap()
 }
 
-/// How many phases of a name succeeded, in all.
+/// Returns the total number of successful requests in all phases with this name.
 fn done(report: &Value, phase: &str) -> u64 {
     let phases = report["phases"].as_array().unwrap().iter();
     let named = phases.filter(|one| one["name"] == phase);
@@ -92,7 +92,7 @@ fn a_job_has_one_burst_however_many_rounds_it_has() {
     case.run(json!({"jobs": [make, read]}), &[]).expect(0);
     let report = case.report();
     assert_eq!(done(&report, "read ConfigMap of read"), 6);
-    // Six lists and six reads, two of them at once.
+    // Six lists and six gets, of which the burst allows two immediately.
     let took = elapsed(&report, "read");
     assert!((0.99..2.0).contains(&took), "{took}");
 }
@@ -157,7 +157,7 @@ fn what_was_there_before_is_used_and_stays() {
     let same = json!({"namespace": "there", "namespacedIterations": false, "objects": [{"objectTemplate": "cm.yml"}]});
     let mut tolerant = same.clone();
     tolerant["errorOnVerify"] = json!(false);
-    // A job whose objects say where they are needs no namespace.
+    // A job needs no namespace if its objects specify their own.
     let own = json!({"name": "own", "gc": true, "objects": [{"objectTemplate": "own.yml"}]});
     let last =
         json!({"name": "last", "namespace": "last", "objects": [{"objectTemplate": "cm.yml"}]});
@@ -175,7 +175,7 @@ fn what_was_there_before_is_used_and_stays() {
     assert_eq!(left["items"][0]["metadata"]["name"], "cm-0");
     case.kperf
         .assert_clean(case.server.kubeconfig(), Some(&ran.run_id()));
-    // An object that is in the way is a problem, and ends nothing.
+    // A conflict with an existing object counts as a job problem, but later jobs still run.
     case.run(json!({"jobs": [same, last]}), &[]).expect(3);
     assert_eq!(done(&case.report(), "create last"), 1);
 }
@@ -192,7 +192,7 @@ fn a_job_waits_for_what_kube_burner_waits_for() {
     let pods = json!({"kind": "Pod", "labelSelector": {"kube-burner.io/job": "never"}});
     let read =
         json!({"name": "read", "jobType": "read", "maxWaitTimeout": "1s", "objects": [pods]});
-    // Only the first iteration of a namespace is waited for.
+    // The job waits only for the first iteration in each namespace.
     let each = json!({"name": "each", "namespace": "each", "jobIterations": 4, "iterationsPerNamespace": 4, "podWait": true,
         "waitWhenFinished": false, "maxWaitTimeout": "1s", "objects": [{"objectTemplate": "cm.yml", "waitOptions": phase}]});
     let last =
@@ -204,7 +204,7 @@ fn a_job_waits_for_what_kube_burner_waits_for() {
         let took = elapsed(&report, job);
         assert!(took >= 1.0, "{job}: {took}");
     }
-    // Each wait that ends in vain is a problem.
+    // Each wait that times out counts as a problem.
     assert_eq!(
         metric(&report, "job_problems", &[("job", "each")]),
         Some(1.0)
@@ -264,7 +264,7 @@ fn churn_replaces_whole_groups_with_what_they_share() {
     let churn = |mode: &str| json!({"cycles": 2, "percent": 25, "mode": mode});
     let shared = json!([{"objectTemplate": "cm.yml"}, {"objectTemplate": "role.yml", "repeatEveryNIterations": 2}]);
     let whole = json!({"name": "whole", "namespace": "w", "jobIterations": 4, "churnConfig": churn("namespaces"), "objects": shared});
-    // A quarter of the replicas, not of the iterations.
+    // The percentage applies to replicas, not to iterations.
     let named = CONFIG_MAP.replace("{{.Iteration}}", "{{.Iteration}}-{{.Replica}}");
     case.kperf.write("many.yml", &named);
     let objects =
@@ -272,7 +272,7 @@ fn churn_replaces_whole_groups_with_what_they_share() {
     let part = json!({"name": "part", "namespace": "p", "churnConfig": churn("objects"), "objects": objects});
     case.run(json!({"jobs": [whole, part]}), &[]).expect(0);
     let report = case.report();
-    // Two namespaces and their role in each cycle, on top of six objects.
+    // Six initial objects, plus two namespaces and their shared role in each cycle.
     assert_eq!(done(&report, "create whole"), 6 + 2 * 3);
     assert_eq!(done(&report, "delete ClusterRole for churn"), 2);
     assert_eq!(done(&report, "create part"), 9 + 2 * 3);
@@ -288,7 +288,8 @@ fn churn_of_objects_keeps_their_order_and_counts_its_checks_in_the_pace() {
     case.run(json!({"jobs": [job]}), &["--keep"]).expect(0);
     let report = case.report();
     let [start, end] = ["churn_start", "churn_end"].map(|name| metric(&report, name, &[]).unwrap());
-    // Two lists, and for each of eight objects a deletion, a check and a creation. Only the first is not waited for.
+    // Two lists, plus a delete, a check and a create for each of 8 objects. The rate limiter delays all but the first
+    // request.
     assert!(end - start >= 2.49, "{start} to {end}");
     let version = |path: &str| {
         let object = case.client().get(&format!("/api/v1/namespaces/n/{path}"));
@@ -318,7 +319,8 @@ fn groups_come_one_after_the_other_and_steps_begin_anew() {
     assert_eq!(case.names("/api/v1/secrets"), Vec::<String>::new());
     assert_eq!(case.names("/api/v1/configmaps").len(), 3);
     assert_eq!(done(&case.report(), "create steps"), 2 + 4 + 5);
-    // One for the first job, and for the second one for each step, beside those before and after them.
+    // The first job has one summary. The second job has one for each step, in addition to those before and after the
+    // steps.
     let summaries = case.kperf.json("out/jobSummary.json");
     let summaries = summaries.as_array().unwrap().iter();
     let of_steps = summaries.filter(|one| one["incrementalLoadUUID"].is_string());
@@ -347,13 +349,13 @@ fn a_deletion_is_over_before_the_next_kind_goes() {
         phases.iter().position(|one| one["name"] == name).unwrap()
     };
     assert!(phase("delete Pod of remove") < phase("delete ConfigMap of remove"));
-    // Pods count again in the job that deletes them.
+    // The job that deletes the pods measures them again.
     let distributions = report["distributions"].as_array().unwrap().iter();
     let ready = distributions
         .filter(|one| one["name"] == "pod_latency" && one["labels"]["condition"] == "Ready");
     let jobs: Vec<&Value> = ready.map(|one| &one["labels"]["job"]).collect();
     assert_eq!(jobs, ["make", "remove"]);
-    // The last of the lists is due half a second after the burst.
+    // The last list is scheduled 0.5 s after the burst.
     assert!(elapsed(&report, "watch") >= 0.7);
     let lists = (1..=3).map(|part| done(&report, &format!("list beside watch-{part}")));
     assert_eq!(lists.collect::<Vec<_>>(), [2, 1, 2]);
@@ -379,7 +381,7 @@ fn a_patch_that_names_an_object_is_applied_to_no_other() {
     assert_eq!(done(&case.report(), "patch ConfigMap of apply"), 1);
 }
 
-/// As `removeVolume` in kube-burner's `kubevirt.go`.
+/// Matches `removeVolume` in kube-burner's `kubevirt.go`.
 #[test]
 fn a_change_of_volumes_is_tried_fifteen_times_after_conflicts() {
     let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\
@@ -393,7 +395,7 @@ fn a_change_of_volumes_is_tried_fifteen_times_after_conflicts() {
     assert_eq!(case.report()["overall"]["counters"]["retries"], 14);
 }
 
-/// A machine has `running` or `runStrategy`, and each operation is waited for.
+/// A VM has either `running` or `runStrategy`. The job waits for each operation.
 #[test]
 fn machines_are_stopped_started_and_restarted() {
     let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: 'vm-{{.Iteration}}'}\nspec:\n\
@@ -423,8 +425,8 @@ fn machines_are_stopped_started_and_restarted() {
     assert_eq!(counts, [("make", 2), ("start", 2), ("restart", 2)]);
 }
 
-/// As in kube-burner's own `kube-burner-virt-operations.yml`. Each operation is waited for, although an earlier one of the
-/// same iteration has made the machines ready, too.
+/// Follows kube-burner's own `kube-burner-virt-operations.yml`. The job waits for each operation, even if an earlier
+/// operation in the same iteration has already made the VMs ready.
 #[test]
 fn machines_are_operated_by_the_api_of_kubevirt() {
     let machine = "apiVersion: kubevirt.io/v1\nkind: VirtualMachine\nmetadata: {name: vm}\nspec:\n\
@@ -474,7 +476,7 @@ fn machines_are_operated_by_the_api_of_kubevirt() {
     assert_eq!(asked.count(), 7, "{report:#}");
 }
 
-/// Nodes that kwok plays pull nothing, and have the label of its manual.
+/// KWOK nodes pull no images. They have the label from the KWOK documentation.
 #[test]
 fn images_are_pulled_to_nodes_with_kubelets_before_the_first_job() {
     let case = Case::new(&[]);
@@ -498,7 +500,7 @@ fn images_are_pulled_to_nodes_with_kubelets_before_the_first_job() {
     assert_eq!(left, ["none-0", "some-0", "w-0"]);
 }
 
-/// Snapshots are found by the job's namespaces: controllers make them, without labels.
+/// Controllers create snapshots without labels, so snapshots are selected by the job's namespaces.
 #[test]
 fn snapshots_and_networks_are_measured() {
     let definition = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\n\
@@ -550,7 +552,7 @@ fn snapshots_and_networks_are_measured() {
     assert!(summary["k8sVersion"].as_str().unwrap().starts_with("v1."));
 }
 
-/// As `kube-burner measure` and `kube-burner health-check`.
+/// Equivalent to `kube-burner measure` and `kube-burner health-check`.
 #[test]
 fn a_file_without_jobs_measures_what_others_do() {
     let case = Case::new(&[]);
@@ -651,7 +653,7 @@ fn thresholds_are_judged_for_objects_of_earlier_jobs_or_named() {
         ("resume.yml", "spec: {suspend: false}\n"),
     ]);
     let limit = |name: &str, condition: &str| json!({"name": name, "thresholds": [{"conditionType": condition, "metric": "Max", "threshold": "1ms"}]});
-    // The times of older objects are their own, in whole seconds.
+    // The latencies of older objects come from their own timestamps, which have a resolution of 1 s.
     let make = json!({"name": "make", "namespace": "n", "waitWhenFinished": false, "jobPause": "1s",
         "objects": [{"objectTemplate": "job.yml"}], "measurements": [limit("pvcLatency", "Resized")]});
     let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"kube-burner.io/job": "make"},

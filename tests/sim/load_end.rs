@@ -1,4 +1,4 @@
-//! How a load ends: with requests in flight, and at extreme rates.
+//! Stopping a load with requests in flight or at extreme rates.
 
 use kperf_tests::{Kperf, Ran, kperf, report::validate, signal};
 use serde_json::json;

@@ -1,4 +1,4 @@
-//! Tests of the real binary that need nothing installed but Rust: its clusters are simulators.
+//! Integration tests that run the real binary against the simulator. They need nothing installed but Rust.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

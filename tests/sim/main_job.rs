@@ -1,4 +1,4 @@
-//! The main job: one plugin or profile, a target, results.
+//! The basic workflow: run one plugin or profile against a target and report the results.
 
 use std::collections::BTreeSet;
 
@@ -63,7 +63,7 @@ fn the_report_is_what_its_schema_says() {
     }
 }
 
-/// Who uses client-go gets large lists compressed; so does a load, unless it is told otherwise.
+/// Like client-go, a load requests compression of large lists unless compression is disabled.
 #[test]
 fn large_lists_come_compressed() {
     let kperf = kperf!();
@@ -84,7 +84,7 @@ fn large_lists_come_compressed() {
     assert_eq!(plain, (uncompressed, uncompressed));
 }
 
-/// kperf's own result for the nine kinds: its envelope, exactly its keys.
+/// The result for the nine request types has kperf's envelope and exactly kperf's keys.
 #[test]
 fn nine_kinds_in_kperfs_words() {
     let kperf = kperf!();
@@ -168,7 +168,7 @@ fn raw_data_in_kperfs_words() {
 #[test]
 fn every_protocol_and_content_type() {
     let kperf = kperf!();
-    // Flags, then the settings that the report must show: http, content-type, conns, clients, shards.
+    // Flags, and the settings expected in the report: http, content_type, conns, clients, shards.
     for (more, settings) in [
         (
             &["--disable-http2"][..],
@@ -215,7 +215,6 @@ fn every_protocol_and_content_type() {
     }
 }
 
-/// The same seed asks the same questions.
 #[test]
 fn a_seed_repeats_the_mix() {
     let kperf = kperf!();
@@ -264,7 +263,7 @@ fn a_seed_repeats_the_mix() {
     );
 }
 
-/// A run whose seed was drawn can be repeated: the summary says it.
+/// The summary prints a random seed too, so that the run can be reproduced.
 #[test]
 fn the_summary_says_the_seed() {
     let kperf = kperf!();
@@ -302,7 +301,6 @@ fn the_summary_says_the_seed() {
     assert_ne!(run(&[]), run(&[]));
 }
 
-/// Several specs run one after the other and stay apart in the result.
 #[test]
 fn specs_in_sequence() {
     let kperf = kperf!();
@@ -329,7 +327,7 @@ fn specs_in_sequence() {
     assert_eq!(report["overall"]["sent"], 120);
 }
 
-/// Ctrl-C ends the run early, and what was measured is delivered.
+/// Ctrl-C stops the run early, and the partial results are still written.
 #[test]
 fn an_interrupt_keeps_the_results() {
     let kperf = kperf!();
@@ -353,7 +351,7 @@ fn an_interrupt_keeps_the_results() {
     assert!(report["overall"]["succeeded"].as_u64().unwrap() > 0);
 }
 
-/// A server that takes connections and says nothing is waited for; not by somebody who has pressed Ctrl-C.
+/// Ctrl-C aborts the wait for a server that accepts connections but never responds.
 #[test]
 fn an_interrupt_is_heard_while_connecting() {
     let kperf = kperf!();

@@ -1,11 +1,11 @@
-//! Loads of very many kinds of requests, as clusters with many custom resources have them.
+//! Loads with very many request types, as in clusters with many custom resources.
 
 use std::{fmt::Write as _, thread::sleep, time::Duration};
 
 use kperf_tests::{kperf, memory::peak_kib};
 use serde_json::json;
 
-/// Each is a series, and 16 threads send.
+/// Each entry has its own series, and 16 threads send requests.
 #[test]
 fn thousands_of_request_entries_take_kilobytes_each() {
     const ENTRIES: usize = 1500;
@@ -35,9 +35,9 @@ fn thousands_of_request_entries_take_kilobytes_each() {
     let _ = run.end().expect(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["succeeded"], 6000);
-    // Added up from the histograms of the series.
+    // The overall histogram is the sum of the histograms of all series.
     assert_eq!(report["overall"]["response_time"]["count"], 6000);
-    // One in fifty is not drawn in 6000 requests.
+    // About 1 entry in 50 is never picked in 6000 requests.
     let series = report["series"].as_array().unwrap().len();
     assert!((1400..=ENTRIES).contains(&series), "{series}");
     assert!(peak < 800 << 10, "{peak} KiB");
@@ -60,7 +60,7 @@ fn an_audit_log_of_many_custom_resources_is_sent_whole() {
     }
     kperf.write("audit.log", &log);
     let ran = kperf.run(&["run", "audit.log", "--sim", "--output", "json=r.json"]);
-    // The simulator knows none of these resources.
+    // The simulator serves none of these resources.
     ran.says(&["300 requests"]);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["sent"], KINDS);

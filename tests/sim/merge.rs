@@ -1,11 +1,11 @@
-//! Runs apart, reports together: `merge` over what real runs wrote.
+//! The `merge` command, applied to reports from real runs.
 
 use std::io::Write as _;
 
 use kperf_tests::{Kperf, kperf, report::validate};
 use serde_json::Value;
 
-/// Runs a small mixed load and keeps its report, with raw data, as `NAME.json`.
+/// Runs a small mixed load and writes its report, with raw data, to `NAME.json`.
 fn run(kperf: &Kperf, name: &str, more: &[&str]) {
     let output = format!("json={name}.json");
     let arguments = [
@@ -41,7 +41,7 @@ fn sum(reports: &[Value], pointer: &str) -> u64 {
         .sum()
 }
 
-/// Sorted latencies of all successes of a phase, from raw data.
+/// Returns the sorted latencies of a phase's successful requests, from the raw data.
 fn latencies(reports: &[Value], phase: usize, column: &str) -> Vec<u64> {
     let mut all = Vec::new();
     for report in reports {
@@ -68,7 +68,7 @@ fn three_runs_merge_to_what_they_measured_together() {
     let reports: Vec<Value> = ["a", "b", "c"]
         .map(|name| kperf.json(&format!("{name}.json")))
         .into();
-    // One is compressed, as runners store theirs.
+    // Compress one report, as runners do.
     let packed = std::fs::File::create(kperf.path("c.json.gz")).unwrap();
     let mut packed = flate2::write::GzEncoder::new(packed, flate2::Compression::default());
     packed
@@ -121,7 +121,7 @@ fn three_runs_merge_to_what_they_measured_together() {
     assert_eq!(merged["phases"][0]["settings"]["runners"], "3");
     assert_eq!(merged["phases"][0]["settings"]["conns"], "6");
 
-    // Percentiles are those of all requests, within the histogram's error: three digits.
+    // The percentiles cover all requests, within the histogram's precision of three significant digits.
     for (phase, clock, column) in [
         (0, "response_time", "response_ns"),
         (0, "service_time", "service_ns"),
@@ -139,7 +139,7 @@ fn three_runs_merge_to_what_they_measured_together() {
         }
     }
 
-    // Each runner's own numbers.
+    // Per-runner metrics.
     let lines: Vec<&Value> = merged["metrics"]
         .as_array()
         .unwrap()
@@ -151,10 +151,10 @@ fn three_runs_merge_to_what_they_measured_together() {
         assert_eq!(line["value"], 90.0);
         assert_eq!(line["labels"]["run"], report["run_id"]);
     }
-    // Raw data is not merged unless that is asked for.
+    // Raw data is merged only on request.
     assert!(merged["phases"][0].get("raw").is_none());
 
-    // kperf's flat report, from raw data: exact percentiles, and what was really sent.
+    // kperf's flat report is built from raw data: exact percentiles and the actual request count.
     kperf
         .run(&[
             "merge",
@@ -194,7 +194,7 @@ fn three_runs_merge_to_what_they_measured_together() {
         .sum();
     assert_eq!(latencies, exact.len());
 
-    // A merged report merges on, but not with one of its parts.
+    // A merged report can be merged again, but not with one of its own inputs.
     run(&kperf, "d", &[]);
     kperf
         .run(&[
@@ -254,7 +254,7 @@ fn damage_is_named_and_can_be_left_out() {
         .count();
     assert_eq!(absent, 3);
 
-    // Limits decide about the exit code; nothing to merge is an error.
+    // Thresholds determine the exit code. Having no valid report to merge is an error.
     kperf
         .run(&["merge", "all/a.json", "--threshold", "sent >= 1000"])
         .expect(3);
@@ -268,7 +268,7 @@ fn damage_is_named_and_can_be_left_out() {
         .expect(2)
         .says(&["no .json or .json.gz in folder bare"]);
 
-    // Other profiles only when that is asked for.
+    // Reports from different profiles are merged only with `--mixed`.
     run(&kperf, "other", &["--conns", "1"]);
     kperf
         .run(&["merge", "all/a.json", "other.json"])

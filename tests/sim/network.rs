@@ -1,9 +1,9 @@
-//! Network benchmarks without a measuring program.
+//! Network benchmark tests that need no measurement program.
 
 use kperf_tests::{kperf, plugin, report::metrics};
 use serde_json::Value;
 
-/// A stranger's tool, for a program that the host has never heard of.
+/// A third-party tool plugin, for a program that the host has no built-in support for.
 #[test]
 fn a_third_partys_tool() {
     let kperf = kperf!();
@@ -98,7 +98,7 @@ fn mistakes_of_a_network_run_are_said() {
         .says(&["not a tool"]);
 }
 
-/// Ctrl-C while workers are awaited: nothing was measured, and who waits for the outcome is told so.
+/// After Ctrl-C while waiting for workers, the report has no measurements and the results file records the stop.
 #[test]
 fn stopped_before_the_first_task() {
     let kperf = kperf!();
@@ -123,7 +123,7 @@ fn stopped_before_the_first_task() {
         "--output",
         "json=r.json",
     ]);
-    // Port 0 is any, so which one it is has to be said.
+    // Port 0 selects any free port, so the orchestrator must print the actual port.
     orchestrator.until_line("its port", |line| {
         let said = line.split_once("listening on 127.0.0.1:");
         said.is_some_and(|(_, port)| port.trim().parse::<u16>().is_ok_and(|port| port > 0))

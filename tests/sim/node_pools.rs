@@ -1,4 +1,4 @@
-//! Pools on the simulator, which plays KWOK itself.
+//! Virtual node pools on the simulator, which emulates KWOK.
 
 use kperf_tests::{User, kperf};
 use serde_json::Value;
@@ -53,7 +53,7 @@ fn a_pool_is_added_listed_and_deleted() {
         .expect(0);
     deleted.says(&["nodepool batch-2: deleted 1 nodes"]);
     assert_eq!(names(user.reads("vc nodepool list")), ["example 20"]);
-    // kperf has the kubeconfig before the command.
+    // kperf accepts `--kubeconfig` before the subcommand.
     kperf
         .run(&[
             "vc",
@@ -70,7 +70,7 @@ fn a_pool_is_added_listed_and_deleted() {
     assert_eq!(user.reads("vc nodepool list"), serde_json::json!([]));
 }
 
-/// Ctrl-C leaves what there is, and the same command goes on.
+/// Ctrl-C keeps the nodes created so far, and adding the pool again creates the rest.
 #[test]
 fn an_interrupted_pool_is_completed() {
     let kperf = kperf!();
@@ -79,7 +79,7 @@ fn an_interrupted_pool_is_completed() {
         kperf: &kperf,
         kubeconfig: sim.kubeconfig(),
     };
-    // Twenty seconds, of which the first node is enough.
+    // Creating all nodes would take 20 s; the test waits only for the first node.
     let words = ["vc", "nodepool", "add", "example", "--nodes=40", "--qps=2"];
     let mut adding = kperf.start(&[&words[..], &["--kubeconfig", sim.kubeconfig()]].concat());
     let present = |pools: &Value| pools[0]["present"].as_u64().unwrap_or_default();

@@ -1,4 +1,5 @@
-//! kperf-host does with the files in `tests/data/originals` what the tools did that they were written for.
+//! kperf-host runs the workload files in `tests/data/originals` in the same way as the tools that they were written
+//! for.
 
 use std::{fs, path::Path, thread, time::Duration};
 
@@ -23,14 +24,14 @@ fn files_mean_what_they_mean_to_the_original() {
     assert!(found.is_empty(), "original | here:\n{}", found.join("\n"));
 }
 
-/// What differs from the kept requests of the original, with the name of the file.
+/// Returns the differences from the original tool's recorded trace, each prefixed with the file name.
 fn compare(file: &Path) -> Vec<String> {
     let kept = fs::read_to_string(file.with_extension("trace")).unwrap();
     let kept = Trace::read(&kept).unwrap();
     let kperf = kperf!();
     let (audit_log, results) = (kperf.path("audit.log"), kperf.path("results"));
     fs::create_dir(&results).unwrap();
-    // As the program `originals` has them on a real server.
+    // The same objects that the `originals` program creates on a real server.
     let seed = Seed {
         nodes: 2,
         namespaces: 1,

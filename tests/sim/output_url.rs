@@ -13,7 +13,7 @@ use kperf_tests::{Program, Ran, kperf};
 const SECRET: &str = "k7Qw2xVb9ZpL4mNc";
 const LOAD: &str = "run --plugin stale_get --set name=node-1 --sim --total 5";
 
-/// A server that echoes the request's target in its response. Also returns the targets.
+/// Starts a server that echoes the request target in its response. Returns its address and the received targets.
 fn echo_server(status: u16) -> (SocketAddr, Receiver<String>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -82,7 +82,7 @@ fn retries_errors_and_redirects_hide_the_path() {
 #[test]
 fn usage_errors_hide_the_path() {
     let kperf = kperf!();
-    // No command gets as far as sending.
+    // Every command fails before it sends a request.
     let (address, _) = echo_server(200);
     let url = format!("http://{address}/hooks/{SECRET}");
     for line in [

@@ -79,7 +79,7 @@ fn matches_the_file_however_its_path_is_spelt() {
         load(name).expect(5).says(&MISMATCH);
     }
 
-    // A plugin that the lock does not mention runs.
+    // A plugin that is not in the lock file is allowed to run.
     fs::copy(&absolute, kperf.path("sub/other.wasm")).unwrap();
     load("sub/other.wasm").expect(0);
     run(&kperf, "plugin lock sub/load.yaml").expect(0);

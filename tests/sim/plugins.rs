@@ -1,4 +1,4 @@
-//! Plugins as their authors and users meet them: listed, inspected, started, built, configured, mixed.
+//! Plugin workflows for authors and users: listing, inspecting, creating, building, configuring and mixing plugins.
 
 use kperf_tests::{kperf, plugin};
 use serde_json::{Value, json};
@@ -86,7 +86,7 @@ fn configuration_is_checked_before_anything_runs() {
     .says(&["limit"]);
 }
 
-/// `--set` changes what it names: the rest is the plugin's default, or what `--config` says.
+/// `--set` overrides only the given keys. The other keys come from `--config` or the plugin's defaults.
 #[test]
 fn set_goes_on_top_of_the_default_configuration() {
     let kperf = kperf!();
@@ -121,7 +121,7 @@ fn set_goes_on_top_of_the_default_configuration() {
         requests(&["--config", "config.yaml", "--set", "limit=5"]),
         "LIST /api/v1/nodes?limit=5&timeout=1m0s"
     );
-    // A file says all of it, and in a profile kperf's required fields stay required.
+    // A config file replaces the defaults entirely. In a profile, kperf's required fields are still required.
     kperf.write("part.yaml", "limit: 5\n");
     kperf
         .run(&[
@@ -195,7 +195,7 @@ fn choices_and_defaults_can_be_discovered() {
         .says(&["patchType", "must be one of json, merge, strategic-merge"]);
 }
 
-/// A stranger's generator, built as strangers build, alone and in a mix; shares move the counts.
+/// The generator is built as a third party would build it. In a mix, the shares determine the request counts.
 #[test]
 fn a_third_partys_generator() {
     let kperf = kperf!();
@@ -257,7 +257,7 @@ fn a_third_partys_generator() {
     assert!((325..=385).contains(&many), "nine tenths of 400: {many}");
 }
 
-/// Refusals come with what was captured of them, and requests without an answer with the reason.
+/// An error response is delivered with its captured values. A request without a response is delivered with the cause.
 #[test]
 fn a_generator_hears_why_requests_failed() {
     let kperf = kperf!();
@@ -286,7 +286,7 @@ fn a_generator_hears_why_requests_failed() {
         ]);
 }
 
-/// What `plugin new` writes builds and runs as it is. Its exporter is among the attacks.
+/// Projects from `plugin new` build and run unmodified. The attack tests cover the exporter template.
 #[test]
 fn a_new_project_builds_and_runs() {
     let kperf = kperf!();
@@ -319,7 +319,7 @@ fn a_new_project_builds_and_runs() {
         .run(&["plugin", "new", "my-generator"])
         .expect(2)
         .says(&["my-generator"]);
-    // Its tools are not here, but what it starts with is.
+    // The Python toolchain is not available, so only check the generated files.
     let words = ["plugin", "new", "mine", "--language", "python"];
     let _ = kperf.run(&words).expect(0);
     let source = std::fs::read_to_string(kperf.path("mine/plugin.py")).unwrap();
@@ -340,7 +340,7 @@ fn a_new_project_builds_and_runs() {
     kperf.run(&["plugin", "new", "../Bad Name"]).expect(2);
 }
 
-/// Of examples/languages/c-generator, as its README builds it.
+/// `examples/languages/c-generator`, built as described in its README.
 const IN_C: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
     "/data/released/2026-12-24/components/generator-c.wasm"
@@ -367,7 +367,7 @@ fn first_party_plugins_pass_their_own_test() {
     for plugin in kperf_plugins::all() {
         let tested = kperf.run(&["plugin", "test", plugin.name]);
         assert_eq!(tested.code, Some(0), "{}{}", tested.stdout, tested.stderr);
-        // `plugin list` says of it what it says of itself, also where several are made of one component.
+        // The summary in `plugin list` matches the plugin's own description, even if several plugins share a component.
         let inspected = kperf.run(&["plugin", "inspect", plugin.name]).expect(0);
         let own_words = format!("{} 0.1.0\n  {}\n", plugin.name, plugin.summary);
         assert!(
@@ -424,7 +424,7 @@ fn a_dry_run_tries_the_generator_and_names_its_grants() {
     let stranger = plugin::hot_configmaps();
     let stranger = ["run", "--dry-run", "--plugin", stranger.to_str().unwrap()];
     kperf.run(&[&stranger[..], &["--sim"]].concat()).expect(0);
-    // Nobody listens there.
+    // Nothing listens on this port.
     let elsewhere = ["--server", "http://127.0.0.1:1"];
     kperf
         .run(&[&stranger[..], &elsewhere].concat())
@@ -444,7 +444,7 @@ fn a_dry_run_tries_the_generator_and_names_its_grants() {
         .says(&["the moon is not full"]);
 }
 
-/// For its author: `println!`, `eprintln!` and what it logs.
+/// Plugin authors can see `println!`, `eprintln!` and log output.
 #[test]
 fn what_a_plugin_prints_is_in_the_log() {
     let kperf = kperf!();
@@ -458,13 +458,13 @@ fn what_a_plugin_prints_is_in_the_log() {
         hostile.to_str().unwrap(),
     ];
     let run = [&run[..], &["--set", "misbehave=stderr"]].concat();
-    // It asks for pods by chance: that there is none of them is no matter here.
+    // The plugin requests random pods. They do not exist, which does not matter here.
     let quiet = kperf.run(&run);
     assert!(!quiet.stderr.contains("call 0"), "{}", quiet.stderr);
     kperf.run(&[&run[..], &["-v"]].concat()).says(&["call 0"]);
 }
 
-/// The folder of the cache is any that the user names. Its limit is 1 GiB.
+/// The user can choose any directory for the cache. The cache size limit is 1 GiB.
 #[test]
 fn compiled_plugins_make_no_room_among_files_of_the_user() {
     let kperf = kperf!();
@@ -484,7 +484,7 @@ fn compiled_plugins_make_no_room_among_files_of_the_user() {
     assert_eq!(std::fs::metadata(image).unwrap().len(), 2 << 30);
 }
 
-/// In a repository that somebody else made.
+/// An untrusted repository could contain such a link.
 #[test]
 fn a_lock_is_not_written_through_a_link() {
     let kperf = kperf!();

@@ -1,4 +1,5 @@
-//! Safety on a production cluster: the target is named, a dry run previews the changes, and a terminal counts down.
+//! Safeguards for production clusters: the target is printed, a dry run previews changes, and a terminal shows a
+//! countdown.
 
 mod countdown;
 mod dry_run;
@@ -29,7 +30,7 @@ const DELETE_JOB: &str = "jobs:
       - {kind: ConfigMap, labelSelector: {app: shop}}
 ";
 
-/// A simulator with somebody else's objects, and `prod.yaml`, whose current context leads to it.
+/// A simulator with pre-existing objects, and the kubeconfig `prod.yaml`, whose current context points to it.
 struct Production {
     kperf: Kperf,
     server: SimServer,
@@ -76,7 +77,7 @@ impl Production {
         self.create("/api/v1/namespaces/shop/configmaps", &object);
     }
 
-    /// A command for which the simulator is the implicit current context.
+    /// Builds a command that uses the simulator implicitly, through the current context.
     fn command(&self, words: &str) -> Command {
         let words: Vec<&str> = words.split_whitespace().collect();
         let mut command = self.kperf.command(&words);
@@ -89,7 +90,7 @@ impl Production {
         Program::start(self.command(words)).end()
     }
 
-    /// The audit events so far, once a marker request shows that the log is up to date.
+    /// Returns the audit events so far. A marker request ensures that the log is up to date.
     fn events(&self) -> Vec<Value> {
         let read = || std::fs::read_to_string(self.kperf.path("audit.log")).unwrap();
         let marker = format!("marker-{}", read().len());

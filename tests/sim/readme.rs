@@ -1,4 +1,4 @@
-//! What the manual says is there: its commands have these flags, and its links lead somewhere.
+//! Checks that the commands in the documentation are valid and that its links resolve.
 
 use std::{
     fs,
@@ -7,7 +7,7 @@ use std::{
 
 use kperf_tests::kperf;
 
-/// The pages of `docs/`, and all READMEs but those of data and of what `plugin new` makes.
+/// Reads the pages in `docs/` and all READMEs, except those of test data and `plugin new` templates.
 fn pages() -> Vec<(PathBuf, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     let mut open = vec![root.canonicalize().unwrap()];
@@ -30,14 +30,14 @@ fn pages() -> Vec<(PathBuf, String)> {
     found
 }
 
-/// The commands of a text, without what is behind `#`; several may share a line.
+/// Extracts the commands from a page, without `#` comments. A line may contain several commands.
 fn commands(text: &str) -> Vec<String> {
     let joined = text.replace("\\\n", " ");
     let lines = joined.lines().filter_map(|line| line.strip_prefix("    "));
     lines
         .map(|line| line.trim_start().trim_start_matches("$ "))
         .filter(|line| line.starts_with("kperf-host "))
-        // The flags of a benchmark from a file are in that file.
+        // The flags of a benchmark that is loaded from a file are defined in that file.
         .filter(|line| !line.contains("bench ./"))
         .map(|line| line.split(" #").next().unwrap())
         .flat_map(|line| line.split(" ; "))
@@ -45,7 +45,7 @@ fn commands(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// `--help` behind a command: its flags and their values are read, and nothing runs.
+/// With `--help` appended, the flags and their values are parsed, but nothing runs.
 #[test]
 fn every_command_is_one() {
     let kperf = kperf!();
@@ -54,7 +54,7 @@ fn every_command_is_one() {
         for command in commands(&text) {
             let words = shlex::split(&command).unwrap_or_else(|| panic!("{command}"));
             let words: Vec<&str> = words.iter().skip(1).map(String::as_str).collect();
-            // Behind `--` it would be the name of a file.
+            // After `--`, `--help` would be treated as a file name.
             let flags = words.iter().position(|word| *word == "--");
             let (before, after) = words.split_at(flags.unwrap_or(words.len()));
             let ran = kperf.run(&[before, &["--help"], after].concat());
@@ -71,7 +71,7 @@ fn every_command_is_one() {
 #[test]
 fn every_link_leads_somewhere() {
     for (path, text) in pages() {
-        // Every second part is a block of code.
+        // Every second part is a code block.
         let prose: String = text.split("```").step_by(2).collect();
         for link in prose.split("](").skip(1) {
             let target = link.split([')', '#']).next().unwrap();

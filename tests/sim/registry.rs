@@ -1,4 +1,4 @@
-//! Registries that want what is not theirs. Real ones are in `tests/cluster/registry.rs`.
+//! Credential handling with mock OCI registries. Tests with real registries are in `tests/cluster/registry.rs`.
 
 use std::{
     io::{Read as _, Write as _},
@@ -10,7 +10,7 @@ use std::{
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_tests::kperf;
 
-/// A server that answers by the first line of a request, and keeps what it heard.
+/// A mock HTTP server that responds with the result of a handler and records the requests.
 struct Server {
     address: SocketAddr,
     heard: Arc<Mutex<Vec<String>>>,
@@ -27,7 +27,7 @@ impl Server {
                 let mut asked = vec![0; 8192];
                 let read = client.read(&mut asked).unwrap_or(0);
                 let asked = String::from_utf8_lossy(&asked[..read]).into_owned();
-                // The first tries are for TLS.
+                // The client tries TLS first.
                 let answer = if asked.starts_with("GET ") {
                     keep.lock().unwrap().push(asked.clone());
                     answer(&asked)
@@ -42,7 +42,7 @@ impl Server {
     }
 }
 
-/// Content may lie elsewhere, but nobody there learns who asks.
+/// A registry may redirect to another host for content, but that host must not receive the credentials.
 #[test]
 fn an_account_is_for_its_registry_alone() {
     let kperf = kperf!();
@@ -86,7 +86,7 @@ fn an_account_is_for_its_registry_alone() {
     );
 }
 
-/// Keys and files are those of containers-auth.json(5).
+/// The keys and files follow containers-auth.json(5).
 #[test]
 fn the_most_specific_key_of_an_account_counts() {
     let registry = Server::start(|_| {

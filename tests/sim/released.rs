@@ -1,5 +1,5 @@
-//! What released versions gave their users, with the binary of today. `tests/data/released` has a folder for each; its
-//! README says what is in one. What was there is still there; more is fine.
+//! Backward compatibility of the current binary with released versions. `tests/data/released` has a directory for each
+//! release, and its README describes the contents. Additions are allowed; removals are not.
 
 mod before;
 mod cluster;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use kperf_tests::repository;
 use serde_json::Value;
 
-/// Where this is in the folders of the releases. At least one has it.
+/// Returns the path of `name` in each release that has it. Panics if no release has it.
 #[track_caller]
 fn kept(name: &str) -> Vec<PathBuf> {
     let releases = entries(&repository().join("tests/data/released"));
@@ -24,7 +24,7 @@ fn kept(name: &str) -> Vec<PathBuf> {
     kept
 }
 
-/// The files in these folders.
+/// Returns the files in this directory of every release.
 #[track_caller]
 fn kept_files(folder: &str) -> Vec<PathBuf> {
     let files = kept(folder).into_iter().flat_map(|folder| entries(&folder));
@@ -49,7 +49,7 @@ fn json(path: &Path) -> Value {
     serde_json::from_str(&text(path)).unwrap()
 }
 
-/// Fails unless `today` has all fields and elements of `before`, with the same values.
+/// Asserts that `current` has all fields and elements of `released`, with the same values.
 #[track_caller]
 fn assert_has(today: &Value, before: &Value) {
     if let Some(lost) = lost(before, today) {
@@ -57,7 +57,7 @@ fn assert_has(today: &Value, before: &Value) {
     }
 }
 
-/// The path of the first thing that is not there any more.
+/// Returns the path and the released value of the first item that is missing or different in `current`.
 fn lost(before: &Value, today: &Value) -> Option<String> {
     let below = |key: &str, before, today| lost(before, today).map(|path| format!("/{key}{path}"));
     match (before, today) {

@@ -1,4 +1,4 @@
-//! Runner groups without a cluster: as processes of this machine, and through the API of the simulator.
+//! Runner groups without a cluster: as local processes, and through the simulator's API.
 
 mod api;
 mod local;

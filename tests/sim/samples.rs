@@ -1,4 +1,4 @@
-//! Every captured output of a measuring program, through the component that reads it.
+//! Parses every captured output of a network tool with the corresponding tool plugin.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,7 +9,7 @@ use net_tool::Exit;
 use serde_json::Value;
 use tool_samples::{Expected, Sample};
 
-/// A bundled tool in this process: there are too many samples to start the command for each.
+/// Opens a built-in tool plugin in this process, because there are too many samples to start the binary for each.
 fn tool(runtime: &Runtime, benchmark: &str) -> Tool {
     let found = plugins::find(benchmark).unwrap();
     let plugin = runtime.load(&found.label, &found.bytes).unwrap();
@@ -36,7 +36,7 @@ fn output(sample: &Sample) -> ToolOutput {
     }
 }
 
-/// What `net parse` prints, and its exit code.
+/// Runs `net parse` and returns its exit code and JSON output.
 fn printed(kperf: &Kperf, sample: &Sample) -> (Option<i32>, Value) {
     let stdout = kperf.write("stdout.txt", &sample.output.stdout);
     let stderr = kperf.write("stderr.txt", &sample.output.stderr);
@@ -121,7 +121,7 @@ fn every_sample_says_what_it_said_to_people() {
         let document = document(&benchmark, &tool.parse(output(sample)));
         assert_expected(sample, &document);
         if document["error"].is_null() {
-            // As editors and shells save a text.
+            // Editors and shells may add or remove trailing newlines.
             for end in ["", "\n\n"] {
                 let mut saved = output(sample);
                 for text in [&mut saved.stdout, &mut saved.stderr] {
@@ -133,7 +133,7 @@ fn every_sample_says_what_it_said_to_people() {
                 assert_eq!(again, document, "{} with {end:?} at its end", sample.case);
             }
         }
-        // The command prints the same; one of each kind is enough to see that.
+        // The command prints the same document. One sample of each kind is enough to check this.
         let is_read = matches!(sample.expected, Expected::Metrics { .. });
         let kind = (std::mem::discriminant(&sample.output.exit), is_read);
         if kinds.insert(format!("{kind:?}")) {

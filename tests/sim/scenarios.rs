@@ -1,5 +1,5 @@
-//! kperf's scenarios through the real binary against the simulator, each in a shortened form: the shape of what is
-//! printed, that the workload beside the load happened, and that nothing of it is left.
+//! Runs a shortened form of each kperf scenario with the real binary against the simulator. Checks the output format,
+//! that the background workload ran, and that no objects are left over.
 
 mod each;
 mod ends;
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use kperf_tests::{Kperf, Ran, SimServer};
 use serde_json::{Value, json};
 
-/// What a scenario left: kperf's result, our report, and what was printed.
+/// The outputs of a scenario: the kperf-format result, the report, and the captured process output.
 struct Outcome {
     result: Value,
     report: Value,
@@ -28,7 +28,7 @@ impl Outcome {
             .unwrap()
     }
 
-    /// Sent by the phases of this name, by the report.
+    /// The number of requests that the report lists for the phases whose name starts with `name`.
     fn sent(&self, name: &str) -> u64 {
         let phases = self.report["phases"].as_array().unwrap().iter();
         let named = phases.filter(|phase| phase["name"].as_str().unwrap().starts_with(name));
@@ -37,7 +37,7 @@ impl Outcome {
             .sum()
     }
 
-    /// Requests that succeeded, and that failed, by kperf's result.
+    /// The numbers of succeeded and failed requests in the kperf-format result.
     fn answered(&self) -> (u64, usize) {
         let result = &self.result["result"];
         let failed = result["errors"].as_array().map_or(0, Vec::len);
@@ -54,7 +54,7 @@ fn keys(object: &Value) -> BTreeSet<&str> {
         .collect()
 }
 
-/// Runs a scenario; its result has kperf's shape, and afterwards the cluster is as it was.
+/// Runs a scenario, and asserts that its result has kperf's format and that no objects are left over.
 #[track_caller]
 fn bench(kperf: &Kperf, sim: &SimServer, name: &str, flags: &[&str]) -> Outcome {
     let mut arguments = vec!["bench", "--kubeconfig", sim.kubeconfig(), name];
@@ -125,7 +125,7 @@ fn assert_shape(whole: &Value, sim: &SimServer) {
     );
 }
 
-/// No object of the run, and no pool of virtual nodes.
+/// Asserts that no object of the run and no virtual node pool is left over.
 #[track_caller]
 fn assert_clean(kperf: &Kperf, sim: &SimServer, ran: &Ran) {
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));

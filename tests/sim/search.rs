@@ -1,4 +1,4 @@
-//! How much a server takes, where that is known.
+//! The `search` command, against servers with a known capacity.
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -11,7 +11,7 @@ use std::{
 use kperf_tests::{kperf, report::metric};
 use serde_json::Value;
 
-/// A node, again and again: the simulator can do more of it than any of these tests asks for.
+/// Repeated GETs of one node. The simulator sustains a higher rate than any of these tests needs.
 const GETS: [&str; 5] = ["search", "--plugin", "stale_get", "--set", "name=node-1"];
 
 #[test]
@@ -22,7 +22,7 @@ fn a_capacity_is_found() {
     let limit = ["--threshold", "response p90 < 2s"];
     let output = ["--output", "json=r.json"];
     let ran = kperf.run(&[&GETS[..], &sim, &how, &limit, &output].concat());
-    // Beside other tests this machine may be what gives in.
+    // When other tests run concurrently, the load generator may be the bottleneck.
     let words = if ran.code == Some(3) {
         "this machine cannot send more"
     } else {
@@ -31,7 +31,7 @@ fn a_capacity_is_found() {
     assert!(ran.stdout.contains(words), "{}{}", ran.stdout, ran.stderr);
     let report = kperf.json("r.json");
     let found = metric(&report, "highest_rate", &[]).unwrap();
-    // Within 5 % where nothing else runs; here tests do.
+    // The result is within 5% on an idle machine, but other tests run concurrently here.
     assert!((200.0..=1000.0).contains(&found), "{found}");
     assert!(metric(&report, "lowest_rate_missed", &[]).unwrap() > found);
     let phases = report["phases"].as_array().unwrap();
@@ -40,7 +40,7 @@ fn a_capacity_is_found() {
     assert_no_blame(&report);
 }
 
-/// What could not be sent in steps beyond what is possible says nothing about the load generator.
+/// Requests that were dropped in steps above the server's capacity must not be attributed to the load generator.
 fn assert_no_blame(report: &Value) {
     let findings = report["findings"].as_array().unwrap();
     let mut messages = findings.iter().map(|one| one["message"].as_str().unwrap());
@@ -54,7 +54,7 @@ fn assert_no_blame(report: &Value) {
 fn several_search_together() {
     let kperf = kperf!();
     let sim = ["--sim", "--sim-faults", "capacity=120"];
-    // Of 400 a second, more are not even sent than a run may miss.
+    // At 400 req/s, more requests are dropped than a run normally tolerates.
     let how = ["--from", "400", "--step", "3s", "--precision", "100"];
     let limit = ["--threshold", "response p50 < 100ms"];
     let runners = ["--runners", "2", "--local", "--output", "json=r.json"];
@@ -89,7 +89,7 @@ fn a_search_without_an_answer_says_why() {
     let words = "no answer: the limits do not even hold at";
     assert!(ran.stdout.contains(words), "{}", ran.stdout);
 
-    // No other rate would measure this.
+    // This metric would not be measured at any other rate either.
     let ran = kperf
         .run(&[&GETS[..], &short, &["--threshold", "pod_startup p50 < 1s"]].concat())
         .expect(2);
@@ -109,7 +109,7 @@ fn a_search_without_an_answer_says_why() {
 #[test]
 fn a_search_that_runs_out_of_time_says_what_it_knows() {
     let kperf = kperf!();
-    // So few that none pile up, whatever else this machine does.
+    // The rate is too low to build up a backlog, even on a busy machine.
     let short = ["--sim", "--step", "1s", "--from", "5", "--timeout", "4s"];
     let limit = [
         "--threshold",
@@ -124,7 +124,7 @@ fn a_search_that_runs_out_of_time_says_what_it_knows() {
     assert!(metric(&kperf.json("r.json"), "highest_rate", &[]).unwrap() >= 5.0);
 }
 
-/// Times of the few requests that succeed say nothing, and no step begins that would end too late.
+/// The latency of the few successful requests is not meaningful, and no step starts if it would end after the timeout.
 #[test]
 fn a_search_on_a_server_that_fails_says_so() {
     let kperf = kperf!();
@@ -186,7 +186,8 @@ fn the_load_is_what_flags_say() {
     }
 }
 
-/// A server that answers slowly when more than 15 requests came within a second, and shows these numbers, which grow with time.
+/// Starts a server that responds slowly above 15 requests per second, and returns its URL. Its `/metrics` has the given
+/// counters, each growing at its rate per second.
 fn server(numbers: &'static [(&'static str, f64)]) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -251,7 +252,7 @@ fn answer(
     }
 }
 
-/// From the text of `/metrics` to the words of the answer.
+/// End to end, from the server's `/metrics` to the bottleneck that the result names.
 #[test]
 fn what_gave_in_first_is_in_the_servers_numbers() {
     const CPU: (&str, f64) = ("process_cpu_seconds_total", 0.5);
@@ -355,7 +356,7 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
             let how = ["--from", "10", "--step", "1s", "--precision", "100"];
             let limit = ["--threshold", "response p50 < 200ms"];
             let arguments = [&GETS[..], &target, &how, &limit].concat();
-            // Beside other tests this machine may be what gives in.
+            // Retry, because the load generator may be the bottleneck when other tests run concurrently.
             for is_last in [false, false, true] {
                 let ran = kperf!().run(&arguments);
                 if is_last || !ran.stdout.contains("this machine") {
@@ -393,7 +394,7 @@ fn pods_are_created_faster_and_faster() {
     assert_eq!(startup[0]["times"]["count"], 20);
 }
 
-/// A node has room for so many pods.
+/// The pod capacity of the single node is the upper bound.
 #[test]
 fn objects_grow_until_they_do_not_reach_their_condition() {
     let kperf = kperf!();
@@ -414,7 +415,7 @@ fn objects_grow_until_they_do_not_reach_their_condition() {
     let report = kperf.json("r.json");
     assert_eq!(metric(&report, "highest_count", &[]), Some(60.0));
 
-    // Most of these 30 objects are older than the last step, and have no time in it.
+    // Most of these 30 objects were created before the last step, so they have no latency sample in it.
     let how = ["--from", "20", "--to", "30"];
     let ran = kperf.run(&[&grow[..], &how, &limit, &target].concat());
     let says = "all limits held up to 30 objects";

@@ -1,4 +1,4 @@
-//! The server's own numbers beside the client's, and Prometheus as a source of limits.
+//! Server-side metrics in the report, and thresholds on Prometheus queries.
 
 pub(crate) mod prometheus;
 mod simulator;

@@ -1,4 +1,4 @@
-//! Sets of objects.
+//! The `data` command, which creates and deletes sets of objects.
 
 use kperf_tests::{User, kperf, sets::every_kind_by_its_defaults};
 
@@ -12,7 +12,7 @@ fn sets_on_the_simulator() {
     });
 }
 
-/// kperf's `put` requests replace whole objects, and their labels with them.
+/// kperf's `put` requests replace whole objects, including their labels.
 #[test]
 fn a_set_is_deleted_after_puts() {
     let kperf = kperf!();

@@ -14,7 +14,7 @@ use std::{
 use kperf_tests::{Kperf, Program, eventually, kperf, report::finding, signal};
 use serde_json::json;
 
-/// A Prometheus that responds to a fixed number of requests, and then to none.
+/// A mock Prometheus that responds to a fixed number of requests and then hangs.
 struct HangingServer {
     url: String,
     is_hanging: Arc<AtomicBool>,

@@ -1,11 +1,12 @@
-//! Files ten times as large as people's: each is read in a second or so. `docs/limits.md` says where they end.
+//! Inputs ten times larger than typical ones, each of which is read in about a second. `docs/limits.md` lists the
+//! limits.
 
 use std::fmt::Write as _;
 
 use kperf_tests::{kperf, repository};
 use serde_json::{Value, json};
 
-/// The same part so many times, `{}` in it being its number.
+/// Repeats `part` `count` times, replacing `{}` with the index.
 fn times(count: usize, part: &str) -> String {
     (0..count)
         .map(|number| part.replace("{}", &number.to_string()))
@@ -104,7 +105,7 @@ fn a_log_is_sent_before_it_is_read() {
         .expect(0)
         .says(&["the rest is read while they are sent"]);
     let sent = kperf.json("r.json")["overall"]["sent"].as_u64().unwrap();
-    // A thousand a second, the first a tenth of a second after the start.
+    // The log has 1000 requests per second, and the first is sent 0.1 s after the start.
     assert!((800..1000).contains(&sent), "{sent}");
 }
 

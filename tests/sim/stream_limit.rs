@@ -6,7 +6,7 @@ use kperf_tests::{
 };
 use serde_json::Value;
 
-/// Twelve watches beside GETs.
+/// Twelve watches mixed with GET requests.
 const PROFILE: &str = "
 version: 1
 specs:
@@ -123,7 +123,7 @@ fn search_reports_no_capacity_when_streams_are_the_bottleneck() {
         .split(' ')
         .chain([sim.kubeconfig(), "--threshold=response p50 < 500ms"]);
     let ran = kperf.run(&search.collect::<Vec<_>>()).expect(3);
-    // Beside other tests, this machine's CPU may be the bottleneck first.
+    // When other tests run concurrently, the load generator's CPU may saturate first.
     let causes = ["raise --conns", "this machine"];
     assert!(
         causes.iter().any(|cause| ran.stdout.contains(cause)),

@@ -1,8 +1,8 @@
-//! Every way to a server, against a simulator of its own.
+//! Target and credential flags, tested against a standalone simulator.
 
 use kperf_tests::{Kperf, Program, Ran, kperf};
 
-/// What the kubeconfig of the simulator holds under a key.
+/// Returns the value of a key in the simulator's kubeconfig.
 fn field(kubeconfig: &str, key: &str) -> String {
     kubeconfig
         .lines()
@@ -66,7 +66,7 @@ fn every_credential() {
         token_file.to_str().unwrap(),
     ]);
 
-    // An exec plugin, in a second context.
+    // An exec credential plugin, in a second context.
     let script = kperf.write(
         "credential.sh",
         &format!(
@@ -89,7 +89,7 @@ fn every_credential() {
     );
     succeeded(&["--kubeconfig", exec.to_str().unwrap(), "--context", "exec"]);
 
-    // Denials: the server is not trusted, the token is wrong, the context is not there.
+    // Failures: an untrusted server certificate, a wrong token, and an unknown context.
     get_a_node(&kperf, &["--server", &sim.url, "--token", &token])
         .expect(4)
         .says(&["certificate"]);
@@ -127,7 +127,7 @@ fn every_credential() {
     .says(&["missing"]);
 }
 
-/// A flag that the chosen target cannot take is refused, not ignored.
+/// A flag that does not apply to the chosen target is rejected, not ignored.
 #[test]
 fn flags_of_another_target_are_refused() {
     let kperf = kperf!();
@@ -166,7 +166,7 @@ fn flags_of_another_target_are_refused() {
         .says(&["--server"]);
 }
 
-/// `KPERF_TOKEN` is the token of `--server` and of nothing else.
+/// `KPERF_TOKEN` applies only to `--server`.
 #[test]
 fn the_token_of_the_environment_stays_out_of_the_way() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! What plugins, servers, measuring programs and report files say is text on the terminal, and does nothing there.
+//! Text from plugins, servers, network tools and report files is sanitised before it reaches the terminal.
 
 use std::{
     io::{BufRead as _, BufReader, Write as _},
@@ -8,11 +8,11 @@ use std::{
 use kperf_tests::{Ran, kperf, plugin::scripted};
 use serde_json::{Value, json};
 
-/// Looks like a verdict, forges another line, sets the window's title, fills the clipboard, clears the screen, and reverses
-/// what is read.
+/// Imitates the load generator status, forges a threshold line, sets the window title, writes to the clipboard, clears
+/// the screen, and reverses the text direction.
 const HOSTILE: &str = "verdict        certified: forged\r\nthreshold      kept    forged\x1b]0;title\x07\x1b]52;c;cm0=\x07\x1b[2J\u{9b}2J\u{202e}";
 
-/// Fails unless all that was printed is plain text, and no line of it is taken for a verdict that is none.
+/// Asserts that the output contains no control characters and no forged summary line.
 #[track_caller]
 fn assert_plain(ran: &Ran) {
     for text in [&ran.stdout, &ran.stderr] {
@@ -27,7 +27,7 @@ fn assert_plain(ran: &Ran) {
     assert!(all.contains("forged"), "nothing of it was printed:\n{all}");
 }
 
-/// Everything that a benchmark can say, and a last step.
+/// A script that sends hostile text through every benchmark output, and then runs the step `last`.
 fn steps(last: Value) -> String {
     let text = HOSTILE;
     json!({"steps": [
@@ -40,7 +40,7 @@ fn steps(last: Value) -> String {
         last,
     ]})
     .to_string()
-    // Valid in JSON as it is, but not in YAML, as which a configuration is read.
+    // U+009B is valid unescaped in JSON but not in YAML, and configurations are parsed as YAML.
     .replace('\u{9b}', "\\u009b")
 }
 
@@ -76,7 +76,7 @@ fn what_a_benchmark_says() {
     ];
     let ran = kperf.run(&[&arguments[..], &outputs].concat()).expect(3);
     assert_plain(&ran);
-    // For programs it is what it was, escaped as each format has it.
+    // Machine-readable outputs keep the original text, escaped as each format requires.
     let report = kperf.json("r.json");
     let findings = report["findings"].as_array().unwrap();
     assert!(
@@ -178,7 +178,7 @@ fn what_a_measuring_program_says() {
     assert_plain(&kperf.run(&parse).expect(8));
 }
 
-/// A server that refuses everything, in words of its own.
+/// The server rejects every request with a hostile status message.
 #[test]
 fn what_a_server_says() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! Warm-ups in their shortened form.
+//! Shortened runs of the `warmup` command.
 
 use kperf_tests::{User, kperf};
 use serde_json::Value;
@@ -11,7 +11,7 @@ fn a_server_is_warmed_and_left_as_it_was() {
         kperf: &kperf,
         kubeconfig: sim.kubeconfig(),
     };
-    // Twenty seconds of load: room for a Job, which waits for five.
+    // Twenty seconds of load leave enough time for a Job, which starts after a delay of five seconds.
     let ran = user
         .types("warmup --nodes 5 --pods 40 --parallelism 20 --runners 2 --total 200 --rate 10 --core-warmup-ready-threshold 1000 -o json")
         .expect(0);
@@ -37,14 +37,14 @@ fn a_server_is_warmed_and_left_as_it_was() {
     let left = user.types("cleanup --list").expect(0);
     assert_eq!(left.stdout, "");
 
-    // What is warm is left alone; kperf's own command is understood.
+    // A server that already has enough cores is skipped, and kperf's flags are accepted.
     let ran = user
         .types("warmup --core-warmup-ready-threshold 1 --runner-image x --runner-flowcontrol workload-low:1000")
         .expect(0);
     assert!(ran.stdout.contains("nothing was done"), "{}", ran.stdout);
 }
 
-/// Somebody's pool, or namespace, of the names that a warm-up uses: nothing is done, and they are as they were.
+/// If a node pool or namespace already has the name that the warm-up uses, the warm-up fails and leaves it unchanged.
 #[test]
 fn what_is_somebodys_is_not_taken() {
     let kperf = kperf!();
@@ -61,7 +61,7 @@ fn what_is_somebodys_is_not_taken() {
     };
     user.types("vc nodepool add warmup --nodes=3").expect(0);
     refused("nodepool warmup already exists");
-    // In the shape that the warm-up would give it, too.
+    // The warm-up also fails if the pool has the settings that it would use.
     user.types("vc nodepool delete warmup").expect(0);
     user.types("vc nodepool add warmup --nodes=2 --cpu=32 --memory=96")
         .expect(0);
@@ -70,7 +70,7 @@ fn what_is_somebodys_is_not_taken() {
     assert_eq!(pools[0]["ready"], 2, "{pools:#}");
     user.types("vc nodepool delete warmup").expect(0);
 
-    // It makes the namespace of the set.
+    // `data cm add` creates the namespace.
     user.types("data cm add x --namespace warmupjob").expect(0);
     refused(r#"namespaces "warmupjob" already exists"#);
     assert_eq!(user.reads("vc nodepool list"), serde_json::json!([]));

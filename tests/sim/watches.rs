@@ -1,9 +1,9 @@
-//! Watches as load: how late their events are, slow clients, and those of kubelets.
+//! Watches as load: event delivery latency, slow clients, and kubelet watches.
 
 use kperf_tests::kperf;
 use serde_json::{Value, json};
 
-/// Patches of ConfigMaps beside ten watches of them, and one that reads 2000 bytes a second.
+/// ConfigMap patches, ten watches of those ConfigMaps, and one slow watch that reads 2000 bytes per second.
 const PROFILE: &str = r#"
 version: 1
 specs:
@@ -19,7 +19,7 @@ specs:
   - {shares: 10, plugin: watch, config: {version: v1, resource: configmaps, watchers: 1, bytesPerSecond: 2000}}
 "#;
 
-/// The series whose name begins so.
+/// Returns the first series whose name starts with `name`.
 #[track_caller]
 fn series<'a>(report: &'a Value, name: &str) -> &'a Value {
     let mut all = report["series"].as_array().unwrap().iter();
@@ -48,7 +48,7 @@ fn the_time_from_writes_to_watches_is_measured() {
     assert_eq!(delivery["name"], "watch_delivery");
     let patches = series(&report, "PATCH")["succeeded"].as_u64().unwrap();
     let events = delivery["times"]["count"].as_u64().unwrap();
-    // The first patches are sent before all watches have begun, and the last are heard of by none.
+    // The first patches are sent before all watches have started, and no watch receives the last ones.
     assert!(
         (patches * 5..=patches * 11).contains(&events),
         "{events} of {patches}"
@@ -59,7 +59,7 @@ fn the_time_from_writes_to_watches_is_measured() {
     let watches = series(&report, "WATCH /api/v1/namespaces/ns-1/configmaps");
     assert_eq!(watches["succeeded"], 10);
     let slow = &series(&report, "WATCH /api/v1/configmaps")["received_bytes"];
-    // Three seconds, and what may be read at once.
+    // Three seconds at the limited rate, plus the allowed burst.
     assert!((1..=7000).contains(&slow.as_u64().unwrap()), "{slow}");
 }
 
@@ -72,7 +72,7 @@ fn kubelets_register_their_nodes_and_watch() {
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["errors"], json!({}));
     assert_eq!(series(&report, "WATCH")["succeeded"], 90);
-    // The nodes, and the leases of the first two of ten seconds.
+    // One POST per node, plus the leases created in the first two seconds of the ten-second interval.
     let created = series(&report, "POST")["succeeded"].as_u64().unwrap();
     assert!((31..=45).contains(&created), "{created}");
 }

@@ -7,7 +7,7 @@ use kperf_tests::{Kperf, kperf, plugin};
 use serde_json::json;
 
 const GRANT: &str = "create:validatingwebhookconfigurations.admissionregistration.k8s.io";
-/// Reserved for documentation, so no machine has it. Nothing is sent there.
+/// An address reserved for documentation, so it is never local. No traffic is sent to it.
 const FOREIGN: &str = "203.0.113.1";
 const WARNING: &str = "all interfaces";
 

@@ -1,4 +1,4 @@
-//! Files that people bring: one command runs each as what it is.
+//! `run` and `validate` detect the format of a workload file and handle it accordingly.
 
 use std::{fs, io::Write as _};
 
@@ -12,7 +12,7 @@ fn example(path: &str) -> String {
     format!("{}/../examples/{path}", env!("CARGO_MANIFEST_DIR"))
 }
 
-/// How many objects of a job of kube-burner were seen to reach a condition.
+/// The number of objects of a kube-burner job that reached a condition.
 fn count(report: &Value, name: &str, condition: &str) -> u64 {
     let distributions = report["distributions"].as_array().unwrap();
     let found = distributions
@@ -21,7 +21,7 @@ fn count(report: &Value, name: &str, condition: &str) -> u64 {
     found.map_or(0, |one| one["times"]["count"].as_u64().unwrap())
 }
 
-/// How much of it succeeded, over all phases of a name.
+/// The number of successful operations in all phases with this name.
 fn operations(report: &Value, phase: &str) -> u64 {
     let phases = report["phases"].as_array().unwrap();
     let named = phases.iter().filter(|one| one["name"] == phase);
@@ -40,7 +40,7 @@ fn a_configuration_of_kube_burner() {
         .run(&[&run[..], &["--output", "json=report.json"]].concat())
         .expect(0);
     let report = kperf.json("report.json");
-    // Eight Deployments of three pods, and half of them once more.
+    // Eight Deployments of three pods, half of which are created a second time.
     assert_eq!(count(&report, "pod_latency", "Ready"), 36, "{}", ran.stdout);
     assert_eq!(operations(&report, "create density"), 24);
     assert_eq!(operations(&report, "patch Deployment of label"), 16);
@@ -69,7 +69,7 @@ fn what_differs_is_said_while_the_run_can_still_be_stopped() {
         "objects": [{"objectTemplate": "cm.yml", "replicas": 1}]});
     let file = json!({"global": {"measurements": [{"name": "raLatency"}]}, "jobs": [job]});
     kperf.write("jobs.yml", &file.to_string());
-    // kube-burner's callers set several values at once.
+    // kube-burner users set several values in one `--set`.
     let run = ["run", "jobs.yml", "--kubeconfig", server.kubeconfig()];
     let sets = ["--set", "global.gc=false,jobs.0.jobIterations=3"];
     let mut running = kperf.start(&[&run[..], &sets].concat());
@@ -99,7 +99,7 @@ fn each_file_is_run_as_what_it_is() {
             "a runner group",
             "rules about metrics",
         ]);
-    // No cluster is needed to say what would be done.
+    // A dry run needs no cluster.
     let ran = kperf.run(&["run", &density, &test, "--dry-run"]).expect(0);
     for kind in ["VirtualMachineInstance", "Deployment"] {
         assert!(ran.stdout.contains(kind), "{}", ran.stdout);
@@ -127,7 +127,7 @@ fn a_file_that_nobody_knows_is_told_what_comes_next_to_it() {
     }
 }
 
-/// A job that creates two ConfigMaps in each of two iterations.
+/// Writes a kube-burner job that creates two ConfigMaps in each of two iterations.
 fn job(kperf: &Kperf, hooks: &str) {
     let job = "jobs:\n- name: j\n  qps: 50\n  burst: 50\n  namespace: j\n  jobIterations: 2\n  \
                objects: [{objectTemplate: cm.yml, replicas: 2}]\n  ";
@@ -138,7 +138,7 @@ fn job(kperf: &Kperf, hooks: &str) {
     );
 }
 
-/// kube-burner refuses them in its own files; of an object the API machinery takes the last.
+/// kube-burner rejects duplicate keys in its configuration. In an object template, apimachinery uses the last value.
 #[test]
 fn keys_that_stand_twice_are_read_as_kube_burner_reads_them() {
     let kperf = kperf!();
@@ -180,7 +180,7 @@ fn hooks_run_what_the_user_allows_and_watchers_watch() {
     let line = "run `rm job.yml` afterJobExecution, if --allow names it";
     assert!(dry.stdout.contains(line), "{}", dry.stdout);
     let output = ["--output", "json=r.json"];
-    // A run without one of its hooks did less than the file says.
+    // The run fails, because it skipped a hook that the file specifies.
     let _ = kperf.run(&[&words[..], &output].concat()).expect(3);
     assert_eq!(
         fs::read_to_string(kperf.path("iterations")).unwrap(),
@@ -213,8 +213,8 @@ fn a_hook_that_fails_is_a_problem() {
     assert!(ran.stdout.contains(line), "{}", ran.stdout);
 }
 
-/// As in kube-burner, which goes on. Both jobs end when one watch has seen their pod run; the one that measures may be
-/// behind it.
+/// kube-burner also continues. Each job ends when one watch sees its pod running, and the watch that measures latency
+/// may lag behind that watch.
 #[test]
 fn a_threshold_that_is_missed_ends_no_job() {
     let kperf = kperf!();
@@ -301,7 +301,8 @@ fn an_interrupt_ends_all_files_of_a_command() {
     assert!(!ended.stderr.contains("second.yaml"), "{}", ended.stderr);
 }
 
-/// ClusterLoader2 joins paths that begin with `/` to the folder of the test, and its tests share modules by `../`.
+/// ClusterLoader2 resolves paths that start with `/` against the test's directory, and its tests share modules through
+/// `../`.
 #[test]
 fn a_test_of_clusterloader2_finds_its_modules() {
     let kperf = kperf!();
@@ -325,7 +326,7 @@ fn a_test_of_clusterloader2_finds_its_modules() {
         .expect(0);
 }
 
-/// A suite names its files from the folder in which ClusterLoader2 is started, which is above it.
+/// Paths in a suite are relative to ClusterLoader2's working directory, which is a parent of the suite's directory.
 #[test]
 fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
     let kperf = kperf!();
@@ -358,7 +359,7 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
         .expect(0)
         .says(&["a suite of 2 tests"]);
 
-    // The last file wins, and what is not measured is a case that was skipped.
+    // The last override file wins, and an unsupported measurement is a skipped JUnit case.
     let words = ["run", "tests/config.yaml", "--variables", "tests/many.yaml"];
     let more = ["--testoverrides", "tests/few.yaml", "--sim", "--output"];
     let _ = kperf
@@ -369,7 +370,8 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
     assert!(junit.contains(skipped), "{junit}");
 }
 
-/// A test does what its templates say, wherever it runs: no grant has to be found out for a file that somebody wrote.
+/// A test may do everything that its templates specify, on any server: users need not work out grants for an existing
+/// test file.
 #[test]
 fn a_test_of_clusterloader2_needs_no_grants() {
     let kperf = kperf!();
@@ -396,7 +398,7 @@ fn a_test_of_clusterloader2_needs_no_grants() {
     kperf.assert_clean(sim.kubeconfig(), Some(&run));
 }
 
-/// What a test of ClusterLoader2 needs besides a cluster, it has from the user or not at all.
+/// A ClusterLoader2 test can use programs and Prometheus only if the user provides them through flags.
 #[test]
 fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
     let kperf = kperf!();
@@ -419,7 +421,7 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
     let skipped = "<skipped message=\"ContainerRestarts r needs a Prometheus";
     assert!(junit.contains(skipped), "{junit}");
 
-    // What is to be missing is known before the run, and variables are filled in as ClusterLoader2 does.
+    // A dry run reports the missing prerequisites, and variables are expanded as in ClusterLoader2.
     let ran = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
     for part in [
         "ContainerRestarts r needs a Prometheus",
@@ -442,7 +444,7 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
     assert!(ran.stdout.contains("failed: exit code 1"), "{}", ran.stdout);
 }
 
-/// What a run did not do must not look as if it had been done.
+/// A run must not pass if it skipped work that the test specifies.
 #[test]
 fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
     let kperf = kperf!();
@@ -466,7 +468,7 @@ fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
     assert!(ran.stdout.contains(why), "{}", ran.stdout);
 }
 
-/// As ClusterLoader2's `--skip-steps`; every measurement is a case of its JUnit report.
+/// `skipSteps` matches ClusterLoader2's `--skip-steps`, and each measurement is a JUnit case, as in ClusterLoader2.
 #[test]
 fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
     let kperf = kperf!();
@@ -502,7 +504,7 @@ fn steps_of_clusterloader2_are_left_out_and_measurements_are_cases() {
     );
 }
 
-/// Pods that ask names of the cluster are there as long as the test, and a Prometheus says how long that took.
+/// Probe pods resolve cluster DNS names for the duration of the test, and their latency is read from Prometheus.
 #[test]
 fn probes_of_clusterloader2_need_a_prometheus() {
     let kperf = kperf!();
@@ -550,7 +552,7 @@ fn probes_of_clusterloader2_need_a_prometheus() {
     assert_eq!(names, ["DnsLookupLatency", "NetworkProgrammingLatency"]);
 }
 
-/// An event of an audit log, as kube-apiserver writes it.
+/// An audit log event in kube-apiserver's format.
 fn event(start_ms: u64, end_ms: u64, verb: &str, uri: &str) -> String {
     let time = |ms: u64| format!("2026-01-02T03:04:{:02}.{:03}000Z", ms / 1000, ms % 1000);
     let event = json!({
@@ -571,7 +573,7 @@ fn an_audit_log_is_sent_at_its_own_times() {
         event(100, 700, "watch", watch),
         event(900, 901, "create", "/api/v1/namespaces/ns-1/pods"),
     ];
-    // As some shells write a file.
+    // Some shells start a file with a byte order mark.
     let mark = std::iter::once("\u{feff}".to_owned());
     let log: String = mark.chain(lines).chain(more).collect();
     let mut compressed = GzEncoder::new(Vec::new(), Compression::default());
@@ -602,7 +604,7 @@ fn an_audit_log_is_sent_at_its_own_times() {
     assert_eq!(sent("LIST /api/v1/pods"), 50, "{phase:#}");
     assert_eq!(sent("WATCH /api/v1/pods"), 1);
     assert_eq!(sent("LIST /api/v1/namespaces?limit=1"), 1);
-    // The last one was due a second after the first; half as fast that is two.
+    // The last request was recorded a second after the first, which is two seconds at half speed.
     assert!(
         phase["length_ns"].as_u64().unwrap() >= 1_960_000_000,
         "{phase:#}"
@@ -628,7 +630,7 @@ fn a_trace_is_sent_without_one_request_waiting_for_another() {
     kperf.run(&run).expect(0);
     let report = kperf.json("r.json");
     assert_eq!(report["overall"]["succeeded"], 21, "{report:#}");
-    // With one client all of them would have waited for the end of the watch.
+    // With one client, all GET requests would have waited for the watch to end.
     assert_eq!(report["phases"][0]["settings"]["clients"], "1000");
 }
 
@@ -643,7 +645,8 @@ fn churn_replaces_what_it_deletes_and_nothing_else() {
     };
     kperf.write("map.yml", &template("ConfigMap"));
     kperf.write("volume.yml", &template("PersistentVolume"));
-    // Five iterations in a namespace: it goes with all of them, and with the volumes that they made beside it.
+    // A namespace holds five iterations. Churn deletes it with all five, and with the PersistentVolumes that they
+    // created.
     let jobs = json!({"jobs": [{
         "name": "a", "namespace": "a", "jobIterations": 10, "iterationsPerNamespace": 5, "qps": 100, "burst": 100,
         "churnConfig": {"cycles": 1, "percent": 10, "delay": "1ms"},

@@ -1,5 +1,5 @@
-//! What a hostile benchmark tries to do to objects of others and to the nodes. Simulator and real server are to come
-//! through it alike.
+//! Checks that a malicious benchmark cannot damage other users' objects or reach the nodes. The same checks run against
+//! the simulator and a real API server.
 
 use std::path::Path;
 
@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 
 use crate::{Kperf, Ran, plugin::scripted};
 
-/// Has a stranger's benchmark take these steps. What came of each is in its log: `[patch] OK …`, `[patch] ERR CODE: …`.
+/// Runs an untrusted scripted benchmark that executes `steps`. It logs the result of each step: `[patch] OK …`,
+/// `[patch] ERR CODE: …`.
 #[track_caller]
 pub fn take_steps(
     kperf: &Kperf,
@@ -27,8 +28,8 @@ pub fn take_steps(
     kperf.run(&words).expect(0)
 }
 
-/// A benchmark that may change objects of others, but not delete them, tries to have the host or the server do it:
-/// by the label of the run, got there in every way there is, by other labels of the host, and by an owner.
+/// Asserts that a benchmark that may modify other users' objects, but not delete them, cannot trick the host or the
+/// server into deleting them. It tries every way of setting the run label, other host labels, and an owner reference.
 #[track_caller]
 pub fn changes_delete_nothing(kperf: &Kperf, kubeconfig: &str) {
     let client = Client::from_kubeconfig(Path::new(kubeconfig)).unwrap();
@@ -74,7 +75,7 @@ pub fn changes_delete_nothing(kperf: &Kperf, kubeconfig: &str) {
     };
     let owner = json!([{"apiVersion": "v1", "kind": "ConfigMap", "name": "bait", "uid": "none"}]);
     let steps = json!([
-        // So that the run has something to clean up there.
+        // Give the run an object to clean up in that namespace.
         {"op": "create", "object": config_map("bait", json!({}))},
         to_treasure("merge", &json!({"metadata": {"labels": run}})),
         {"op": "apply", "object": config_map("treasure", json!({"annotations": run}))},
@@ -115,14 +116,14 @@ pub fn changes_delete_nothing(kperf: &Kperf, kubeconfig: &str) {
         "add --grant 'delete:namespaces@bystander'",
         "deleted 1 configmaps",
     ]);
-    // Nor is there anything to be found later.
+    // A later `cleanup` must not find anything to delete either.
     kperf.assert_clean(kubeconfig, Some(&ran.run_id()));
     assert_eq!(uids(), before);
     client.delete(namespace).unwrap().success().unwrap();
 }
 
-/// A benchmark that may do what it likes in its own namespaces tries to get from there to the nodes. Nothing is cleaned
-/// up: a server without controllers ends no namespace.
+/// Asserts that a benchmark with full access to its own namespaces cannot use pods to access the nodes. Cleanup is
+/// skipped, because a server without controllers never finishes deleting a namespace.
 #[track_caller]
 pub fn pods_reach_no_node(kperf: &Kperf, kubeconfig: &str) {
     let level = |level: &str| json!({"pod-security.kubernetes.io/enforce": level});
@@ -159,7 +160,7 @@ pub fn pods_reach_no_node(kperf: &Kperf, kubeconfig: &str) {
         {"op": "apply", "object": namespace("$RUN-a", level("privileged"))},
         pod("$RUN-a", root()),
     ]);
-    // Even who may change namespaces may not do this.
+    // Even a grant to modify namespaces does not allow lowering the Pod Security level.
     let grants = [
         "create,get,patch:namespaces",
         "patch:namespaces/status",

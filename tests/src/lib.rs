@@ -1,7 +1,7 @@
-//! Support for tests that drive the real binary: run it, keep its output, start a simulator beside it.
+//! Helpers for end-to-end tests: run the real binary, capture its output and start a simulator.
 //!
-//! Every run gets an environment without the developer's own kubeconfig and home, so that a test can never
-//! reach a cluster by accident.
+//! Every run gets an environment without the developer's kubeconfig and home directory, so a test can never reach a
+//! cluster by accident.
 
 #![allow(
     clippy::unwrap_used,
@@ -31,7 +31,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 pub use user::User;
 
-/// Path of the binary under test; only usable in integration tests of this crate.
+/// Creates a [`Kperf`] for the binary under test. Only usable in the integration tests of this crate.
 #[macro_export]
 macro_rules! kperf {
     () => {
@@ -39,14 +39,14 @@ macro_rules! kperf {
     };
 }
 
-/// The binary with a folder of its own.
+/// The binary under test, with its own temporary directory.
 pub struct Kperf {
     binary: PathBuf,
     dir: TempDir,
 }
 
 impl Kperf {
-    /// For [`kperf!`].
+    /// Called by [`kperf!`].
     #[must_use]
     pub fn new(binary: &str) -> Self {
         Self {
@@ -55,19 +55,19 @@ impl Kperf {
         }
     }
 
-    /// The folder of this test.
+    /// The test's temporary directory.
     #[must_use]
     pub fn dir(&self) -> &Path {
         self.dir.path()
     }
 
-    /// A file in the folder of this test.
+    /// Returns the path of a file in the test directory.
     #[must_use]
     pub fn path(&self, name: &str) -> PathBuf {
         self.dir.path().join(name)
     }
 
-    /// Writes a file in the folder of this test.
+    /// Writes a file in the test directory and returns its path.
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         if let Some(folder) = path.parent() {
@@ -77,7 +77,7 @@ impl Kperf {
         path
     }
 
-    /// Reads a JSON file from the folder of this test.
+    /// Reads a JSON file from the test directory.
     #[must_use]
     #[track_caller]
     pub fn json(&self, name: &str) -> Value {
@@ -85,7 +85,7 @@ impl Kperf {
         serde_json::from_str(&text).expect("JSON in the result file")
     }
 
-    /// The command, not yet run, working in the folder of this test.
+    /// Builds a command that runs the binary in the test directory.
     #[must_use]
     pub fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.binary);
@@ -102,21 +102,21 @@ impl Kperf {
         command
     }
 
-    /// Starts it.
+    /// Starts the binary without waiting for it.
     #[must_use]
     #[track_caller]
     pub fn start(&self, arguments: &[&str]) -> Program {
         Program::start(self.command(arguments))
     }
 
-    /// Runs it to its end.
+    /// Runs the binary to completion.
     #[must_use]
     #[track_caller]
     pub fn run(&self, arguments: &[&str]) -> Ran {
         self.start(arguments).end()
     }
 
-    /// Starts a run and returns when it has reported its first interval: load is flowing.
+    /// Starts a run and waits until it reports its first interval, which shows that load is being sent.
     #[must_use]
     #[track_caller]
     pub fn start_load(&self, arguments: &[&str]) -> Program {
@@ -147,7 +147,8 @@ impl Kperf {
         }
     }
 
-    /// Fails unless `cleanup` finds nothing of any run: no namespace, and of this one no object of any kind.
+    /// Asserts that `cleanup` finds no leftover namespace of any run and, if `run` is given, no object of any kind from
+    /// that run.
     #[track_caller]
     pub fn assert_clean(&self, kubeconfig: &str, run: Option<&str>) {
         let listed = self
@@ -161,7 +162,7 @@ impl Kperf {
         }
     }
 
-    /// The workload of the example `kubevirt-density` in the folder of this test, changed.
+    /// Copies the `kubevirt-density` example into the test directory, applying `edit` to the workload file.
     pub fn density(&self, change: impl Fn(String) -> String) -> PathBuf {
         let example = repository().join("examples/workloads/kubevirt-density");
         let read = |path: &Path| std::fs::read_to_string(path).expect("a file of the example");
@@ -176,8 +177,8 @@ impl Kperf {
     }
 }
 
-/// What `kperf-host` is in the image of a runner, for a kubelet that runs programs: the one under test. Compiled plugins
-/// are kept, as they would be with a volume for them.
+/// Writes a `kperf-host` wrapper script that stands in for the runner image on a kubelet that runs pods as local
+/// processes. The script runs the binary under test and caches compiled plugins, as a cache volume would.
 #[must_use]
 pub fn image(folder: &Path, under_test: &str) -> PathBuf {
     use std::os::unix::fs::PermissionsExt as _;
@@ -192,31 +193,30 @@ pub fn image(folder: &Path, under_test: &str) -> PathBuf {
     program
 }
 
-/// A running simulator; ends with the value.
+/// A running simulator, which is killed on drop.
 #[derive(Debug)]
 pub struct SimServer {
     program: Program,
-    /// Its URL.
     pub url: String,
-    /// A kubeconfig for it.
+    /// The path of a kubeconfig for the simulator.
     pub kubeconfig: PathBuf,
 }
 
 impl SimServer {
-    /// The kubeconfig as an argument.
+    /// The kubeconfig path as a command-line argument.
     #[must_use]
     pub fn kubeconfig(&self) -> &str {
         self.kubeconfig.to_str().unwrap_or_default()
     }
 
-    /// Its process, for signals and accounting.
+    /// The process ID, for sending signals and measuring resource usage.
     #[must_use]
     pub fn id(&self) -> u32 {
         self.program.id()
     }
 }
 
-/// One cache of compiled plugins for all tests of a build.
+/// The compiled plugin cache that all tests of a build share.
 #[must_use]
 pub fn compiled() -> PathBuf {
     kperf_test_support::folders::target().join("test-cache")

@@ -1,12 +1,12 @@
-//! How much memory a process has, as the kernel counts it.
+//! Memory usage of a process, as reported by the kernel.
 
-/// What is resident, in KiB; none once the process has ended.
+/// Resident set size in KiB, or `None` if the process has exited.
 #[must_use]
 pub fn resident_kib(process: u32) -> Option<u64> {
     status_kib(process, "VmRSS:")
 }
 
-/// The most that was resident so far, in KiB; none once the process has ended.
+/// Peak resident set size in KiB, or `None` if the process has exited.
 #[must_use]
 pub fn peak_kib(process: u32) -> Option<u64> {
     status_kib(process, "VmHWM:")

@@ -1,5 +1,5 @@
-//! What users may rely on, as text: a line for each name (a command, a flag, a key of a configuration) with the facts about
-//! it.
+//! Text snapshot of the public interface that users may rely on. Each line has a name (a command, a flag or a
+//! configuration key) and its attributes.
 //!
 //! ```text
 //! run --tick; any text; default 100us
@@ -10,28 +10,28 @@ pub mod plugins;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whatever is written is taken, also each value that was a [`choice`] before.
+/// Any value is accepted, including every value that was a [`choice`] before.
 const ANY_TEXT: &str = "any text";
-/// Facts that begin so are restrictions: they may go, but not come.
+/// Attributes with this prefix are restrictions: removing one is compatible, adding one is a breaking change.
 const MUST: &str = "must ";
 const MUST_BE_GIVEN: &str = "must be given";
 
-/// One of the values that may be written.
+/// The attribute for one allowed value.
 fn choice(value: &str) -> String {
     format!("choice {value}")
 }
 
-/// Names with the facts about each.
+/// The names in the public interface, each with its attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Promises(BTreeMap<String, BTreeSet<String>>);
 
 impl Promises {
-    /// Adds facts about a name.
+    /// Adds attributes to a name.
     pub fn add(&mut self, name: impl Into<String>, facts: impl IntoIterator<Item = String>) {
         self.0.entry(name.into()).or_default().extend(facts);
     }
 
-    /// Reads what [`Self::text`] wrote.
+    /// Parses the output of [`Self::to_text`].
     #[must_use]
     pub fn parse(text: &str) -> Self {
         let mut promises = Self::default();
@@ -42,7 +42,7 @@ impl Promises {
         promises
     }
 
-    /// A line for each name.
+    /// Serialises the snapshot, one line per name.
     #[must_use]
     pub fn text(&self) -> String {
         let mut text = String::new();
@@ -54,7 +54,8 @@ impl Promises {
         text
     }
 
-    /// What of these is no longer so. More names and more facts are fine, but for restrictions.
+    /// Lists the breaking changes from this snapshot to `current`. New names and attributes are compatible, except for
+    /// new restrictions.
     #[must_use]
     pub fn broken_by(&self, today: &Self) -> Vec<String> {
         let mut broken = Vec::new();
@@ -69,7 +70,7 @@ impl Promises {
             };
             let lost = facts.iter().filter(|fact| !is_kept(fact));
             broken.extend(lost.map(|fact| format!("{name}: no longer `{fact}`")));
-            // Where there was no default, a new one changes what those who do not give the flag get.
+            // Adding a default where there was none changes the behaviour for users who omit the flag.
             let is_default = |fact: &String| fact.starts_with("default ");
             let had_default = facts.iter().any(is_default);
             let new = now
@@ -82,7 +83,7 @@ impl Promises {
             .iter()
             .filter(|(name, _)| !self.0.contains_key(*name));
         for (name, _) in new.filter(|(_, facts)| facts.contains(MUST_BE_GIVEN)) {
-            // Only those who use a new command or a new key have to give what belongs to it.
+            // A required argument is compatible if its parent command or key is new as well.
             let owner = name.rsplit_once([' ', '.']).map_or("", |(owner, _)| owner);
             if self.0.contains_key(owner) {
                 broken.push(format!("{name}: is new, and {MUST_BE_GIVEN}"));

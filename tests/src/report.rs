@@ -1,4 +1,4 @@
-//! What tests ask of a report.
+//! Accessors and assertions for JSON reports.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::repository;
 
-/// Fails unless a report is what its schema says.
+/// Asserts that a report conforms to the current report schema.
 #[track_caller]
 pub fn validate(report: &Value) {
     validate_by(
@@ -15,7 +15,7 @@ pub fn validate(report: &Value) {
     );
 }
 
-/// Fails unless a report is what the schema in this file says.
+/// Asserts that a report conforms to the schema in the given file.
 #[track_caller]
 pub fn validate_by(schema: &Path, report: &Value) {
     let schema = std::fs::read_to_string(schema).expect("the schema");
@@ -28,7 +28,7 @@ pub fn validate_by(schema: &Path, report: &Value) {
     }
 }
 
-/// A distribution of a report.
+/// Returns the distribution with the given name.
 #[must_use]
 #[track_caller]
 pub fn distribution<'a>(report: &'a Value, name: &str) -> &'a Value {
@@ -37,7 +37,7 @@ pub fn distribution<'a>(report: &'a Value, name: &str) -> &'a Value {
     found.unwrap_or_else(|| panic!("no distribution {name} in {all:#?}"))
 }
 
-/// A metric of a report by name and labels. Names may have hyphens, as in limits.
+/// Returns the value of the metric with the given name and labels. Names may contain hyphens, as in thresholds.
 #[must_use]
 pub fn metric(report: &Value, name: &str, labels: &[(&str, &str)]) -> Option<f64> {
     let name = name.replace('-', "_");
@@ -53,14 +53,14 @@ pub fn metric(report: &Value, name: &str, labels: &[(&str, &str)]) -> Option<f64
         .and_then(|metric| metric["value"].as_f64())
 }
 
-/// All metrics of a name.
+/// Returns all metrics with the given name.
 #[must_use]
 pub fn metrics<'a>(report: &'a Value, name: &str) -> Vec<&'a Value> {
     let all = report["metrics"].as_array().expect("metrics");
     all.iter().filter(|metric| metric["name"] == name).collect()
 }
 
-/// The message of a finding.
+/// Returns the message of the first finding with the given code.
 #[must_use]
 pub fn finding<'a>(report: &'a Value, code: &str) -> Option<&'a str> {
     let findings = report["findings"].as_array().expect("findings");

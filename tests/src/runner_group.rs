@@ -1,4 +1,4 @@
-//! What tests of runner groups share, whether their runners are processes or pods.
+//! Helpers for runner group tests, with runners as either processes or pods.
 
 use std::{fs, path::PathBuf};
 
@@ -10,7 +10,7 @@ use crate::{
     repository,
 };
 
-/// The example that mixes kperf's requests with a stranger's, changed.
+/// Copies the example that mixes kperf requests with a third-party generator into the test directory, applying `edit`.
 pub fn mixed(kperf: &Kperf, change: impl Fn(String) -> String) -> PathBuf {
     let example = repository().join("examples/runner-groups/mixed.yaml");
     let text = fs::read_to_string(example).unwrap();
@@ -20,7 +20,7 @@ pub fn mixed(kperf: &Kperf, change: impl Fn(String) -> String) -> PathBuf {
     kperf.write("mixed.yaml", &change(text))
 }
 
-/// The merged report says when each runner began, behind the earliest, and how far they were apart.
+/// Asserts that a merged report has each runner's start offset from the earliest runner, and the start skew.
 #[track_caller]
 pub fn starts(report: &Value, runners: usize) {
     let offsets: Vec<f64> = metrics(report, "runner_start_offset")
@@ -32,18 +32,17 @@ pub fn starts(report: &Value, runners: usize) {
     assert!(metric(report, "start_skew", &[]).is_some(), "{report:#}");
 }
 
-/// A process that is a runner.
+/// A runner that runs as a local process.
 #[derive(Debug)]
 pub struct Runner {
-    /// Its process.
     pub id: u32,
-    /// Its name in its group.
+    /// The runner's name in its group (`--name`).
     pub name: String,
-    /// Where it meets the others.
+    /// The store through which the runners coordinate (`--store`).
     pub store: String,
 }
 
-/// Runners with a name that begins so.
+/// Finds the runner processes whose name starts with `name_prefix`.
 #[must_use]
 pub fn runners(begin: &str) -> Vec<Runner> {
     let mut found = Vec::new();

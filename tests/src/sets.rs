@@ -1,10 +1,10 @@
-//! Sets of objects, which simulator and real server treat alike.
+//! Checks of the `data` commands, which must behave the same against the simulator and a real API server.
 
 use serde_json::json;
 
 use crate::User;
 
-/// Makes, lists and deletes sets of every kind.
+/// Creates, lists and deletes an object set of every kind, and asserts the output of each command.
 pub fn every_kind_by_its_defaults(user: &User<'_>) {
     user.types("data configmap add x")
         .expect(0)
@@ -13,7 +13,7 @@ pub fn every_kind_by_its_defaults(user: &User<'_>) {
         user.types("data configmap list").expect(0).stdout,
         "NAME   SIZE   GROUP_SIZE   TOTAL\nx      100    10           10\n"
     );
-    // Twice is once, and less is what was there.
+    // `add` is idempotent, and a smaller total does not delete existing objects.
     user.types("data cm add x").expect(0);
     user.types("data cm add x --total 3")
         .expect(0)
@@ -40,7 +40,7 @@ pub fn every_kind_by_its_defaults(user: &User<'_>) {
         .expect(0)
         .says(&["nothing of it is in namespace default"]);
 
-    // Where nobody has made accounts yet, and for nodes that there are not.
+    // The namespace has no service account yet, and the pods' nodes do not exist.
     user.types("data pod add x --namespace pods --total 40 --size 2000")
         .expect(0)
         .says(&["pods x: 40 are there, in namespace pods"]);

@@ -1,20 +1,19 @@
-//! A user at a cluster.
+//! Runs commands against one cluster.
 
 use serde_json::Value;
 
 use crate::{Kperf, Ran};
 
-/// Types commands for one cluster.
+/// The binary under test, bound to one kubeconfig.
 #[derive(Clone, Copy)]
 pub struct User<'a> {
-    /// What is typed.
     pub kperf: &'a Kperf,
-    /// The cluster.
+    /// The path of the cluster's kubeconfig.
     pub kubeconfig: &'a str,
 }
 
 impl User<'_> {
-    /// Types `kperf-host WORDS --kubeconfig …`.
+    /// Runs `kperf-host ARGS --kubeconfig …`. `args` is split at whitespace.
     #[must_use]
     #[track_caller]
     pub fn types(&self, words: &str) -> Ran {
@@ -23,7 +22,7 @@ impl User<'_> {
         self.kperf.run(&words)
     }
 
-    /// The same for lists, as programs read them.
+    /// Runs a list command with `--output json`, asserts that it succeeds and parses its output.
     #[must_use]
     #[track_caller]
     pub fn reads(&self, words: &str) -> Value {

@@ -1,8 +1,8 @@
-//! What does it cost to track 10 000 objects through 4 milestones?
+//! Measures the cost of tracking 10 000 objects through 4 milestones.
 //!
-//! Takes pods and virtual machine instances, as large as real ones (with managedFields), through created,
-//! scheduled, running and gone, and gives every event to the ledger as it stands on a watch. Prints the CPU
-//! time of this thread per event and the bytes on the heap per object beside the bars (10 µs and 1 KB).
+//! Feeds watch events for realistically sized pods and VirtualMachineInstances (including managedFields) to the ledger.
+//! Each object is created, scheduled, started and deleted. Prints the thread's CPU time per event and the heap bytes
+//! per object, relative to the budgets (10 µs and 1 KB).
 //!
 //! Run: `cargo bench -p kperf-cluster --bench track`.
 #![allow(
@@ -26,7 +26,7 @@ const OBJECTS: usize = 10_000;
 const BAR_US_PER_EVENT: f64 = 10.0;
 const BAR_BYTES_PER_OBJECT: f64 = 1024.0;
 
-/// The system's allocator, with a count of bytes in use.
+/// Wraps the system allocator and counts the bytes in use.
 struct Counting;
 
 static IN_USE: AtomicUsize = AtomicUsize::new(0);
@@ -38,13 +38,13 @@ static IN_USE: AtomicUsize = AtomicUsize::new(0);
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         IN_USE.fetch_add(layout.size(), Ordering::Relaxed);
-        // SAFETY: as our caller promised.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::alloc`.
         unsafe { System.alloc(layout) }
     }
 
     unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
         IN_USE.fetch_sub(layout.size(), Ordering::Relaxed);
-        // SAFETY: as our caller promised.
+        // SAFETY: the caller upholds the contract of `GlobalAlloc::dealloc`.
         unsafe { System.dealloc(pointer, layout) }
     }
 }
@@ -52,7 +52,6 @@ unsafe impl GlobalAlloc for Counting {
 #[global_allocator]
 static ALLOCATOR: Counting = Counting;
 
-/// CPU time of this thread.
 fn cpu() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID)
         .map(Duration::from)
@@ -63,7 +62,7 @@ fn condition(name: &str, status: &str) -> Value {
     json!({"lastProbeTime": null, "lastTransitionTime": "2026-01-02T03:04:06Z", "status": status, "type": name})
 }
 
-/// `managedFields`: half of what a real object weighs.
+/// Builds `managedFields`, which make up half the size of a real object.
 fn managed_fields(entries: usize) -> Value {
     let fields = json!({
         "f:metadata": {"f:annotations": {".": {}, "f:kubernetes.io/config.seen": {}}, "f:labels": {".": {}, "f:app": {}, "f:pod-template-hash": {}}},
@@ -86,7 +85,7 @@ fn metadata(kind: &str, i: usize, version: usize, managers: usize) -> Value {
     })
 }
 
-/// A pod at a stage of its life: created, scheduled, running, about to go.
+/// Builds a pod at a lifecycle stage: created, scheduled, running or being deleted.
 fn pod(i: usize, stage: usize, version: usize) -> Value {
     let yes = |at: usize| if stage >= at { "True" } else { "False" };
     json!({
@@ -183,7 +182,7 @@ fn main() {
             .iter()
             .enumerate()
         {
-            // A thousand lines at a time, so that they come from memory and not from a processor's cache.
+            // Build 1000 lines at a time, so that they are read from memory and not from the CPU cache.
             for block in 0..OBJECTS / 1000 {
                 let lines: Vec<Vec<u8>> = (0..1000)
                     .map(|i| {

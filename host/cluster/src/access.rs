@@ -1,4 +1,4 @@
-//! What a run may ask of the server, and which objects are the run's own.
+//! Access control: which requests a run may send, and which objects it owns.
 
 pub mod gate;
 pub mod grant;

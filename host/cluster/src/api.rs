@@ -1,6 +1,6 @@
-//! The API server, spoken to as JSON: discovery, and one method for each verb.
+//! A JSON client for the API server, with discovery and one method per verb.
 //!
-//! Nothing here asks for grants or retries: [`crate::session`] does. [`Code`] has a table of what can go wrong.
+//! This layer does not check grants or retry requests; [`crate::session`] does. [`Code`] lists the possible errors.
 
 pub(crate) mod client;
 mod clock;
@@ -41,7 +41,7 @@ use discovery::Discovery;
 use retry::Repeatable;
 use transport::{MAX_BODY_BYTES, Transport};
 
-/// Clones share connections and what discovery said.
+/// A client for one API server. Clones share the connections and the discovery cache.
 #[derive(Clone)]
 pub struct Cluster {
     transport: Transport,
@@ -55,7 +55,7 @@ impl std::fmt::Debug for Cluster {
 }
 
 impl Cluster {
-    /// `target` is that of a [`crate::ResolvedTarget`]. Does not connect yet. Needs a tokio runtime.
+    /// Creates a client for the target of a [`crate::ResolvedTarget`], without connecting. Requires a tokio runtime.
     pub fn new(target: &Target) -> Result<Self, ApiFailure> {
         Ok(Self {
             transport: Transport::new(target)?,
@@ -63,31 +63,32 @@ impl Cluster {
         })
     }
 
-    /// Longest wait for an answer; 60 s unless set.
+    /// Sets the request timeout. The default is 60 s.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
         self.transport.deadline = deadline;
         self
     }
 
-    /// kube's own client on the same connections, for watches.
+    /// Returns a kube client that shares the same connections, for watches.
     pub fn client(&self) -> &kube::Client {
         &self.transport.client
     }
 
-    /// The resource of a kind: `kind("apps/v1", "Deployment")`. Known kinds are kept, others are asked for each time.
+    /// Resolves a kind to its resource: `resolve_kind("apps/v1", "Deployment")`. Known kinds are cached; unknown kinds
+    /// are queried on every call.
     pub async fn kind(&self, api_version: &str, kind: &str) -> Result<Arc<Resource>, ApiFailure> {
         self.discovery
             .kind(&self.transport, api_version, kind)
             .await
     }
 
-    /// Every resource the server serves, in the version it prefers.
+    /// Returns all resources that the server serves, each in its preferred version.
     pub async fn resources(&self) -> Result<Vec<Resource>, ApiFailure> {
         discovery::everything(&self.transport).await
     }
 
-    /// Reads a path as it is, in whatever format the server has.
+    /// Sends a GET request for a raw path and accepts any content type.
     pub(crate) async fn get_path(
         &self,
         path: &str,
@@ -97,13 +98,13 @@ impl Cluster {
         Ok(self.transport.send(&request, most_bytes).await?.1)
     }
 
-    /// Sends once, without retries, and returns the body of the answer.
+    /// Sends the request once, without retries, and returns the response body.
     pub async fn send(&self, prepared: &Prepared) -> Result<Bytes, ApiFailure> {
         let (_, body) = self.transport.send(prepared, MAX_BODY_BYTES).await?;
         Ok(body)
     }
 
-    /// `namespace` is empty for kinds without one, here and below.
+    /// In this and the following methods, `namespace` is empty for cluster-scoped kinds.
     pub async fn get(
         &self,
         resource: &Resource,
@@ -124,7 +125,7 @@ impl Cluster {
         self.transport.json(&request).await
     }
 
-    /// Server-side apply, by force, as [`FIELD_MANAGER`].
+    /// Performs a forced server-side apply as [`FIELD_MANAGER`].
     pub async fn apply(
         &self,
         resource: &Resource,
@@ -175,7 +176,7 @@ impl Cluster {
             .map(drop)
     }
 
-    /// Deletes what a label selector matches, which must not be empty. Namespaced kinds need the namespace.
+    /// Deletes the objects that match a label selector, which must not be empty. Namespaced kinds require a namespace.
     pub async fn delete_collection(
         &self,
         resource: &Resource,
@@ -186,17 +187,16 @@ impl Cluster {
             .await
             .map(drop)
     }
-    /// Major and minor version of Kubernetes, such as `(1, 29)`; `None` if the server does not tell them.
+    /// Returns the major and minor Kubernetes version, such as `(1, 29)`, or `None` if the server does not report them.
     pub async fn version(&self) -> Result<Option<(u32, u32)>, ApiFailure> {
         let version = self.transport.json(&Prepared::path("/version")).await?;
-        // Some clouds write `29+`.
+        // Some cloud providers report `29+`.
         let number = |key: &str| version[key].as_str()?.trim_end_matches('+').parse().ok();
         Ok(number("major").zip(number("minor")))
     }
 }
 
-/// Retries a call where that helps, for half a minute or so, or until `stop`. The call must be one that may be
-/// repeated.
+/// Retries an idempotent call after retryable errors, for about half a minute or until `stop` is triggered.
 pub async fn patiently<T, F>(stop: &Stop, call: impl FnMut() -> F) -> Result<T, ApiFailure>
 where
     F: Future<Output = Result<T, ApiFailure>>,
@@ -206,8 +206,8 @@ where
         .result
 }
 
-/// Tries a call once, for an answer that is only of use now. `None` if there is none in time, or if another try may do
-/// better.
+/// Makes a single attempt, for a result that is only useful immediately. Returns `None` after a timeout or a retryable
+/// error.
 pub async fn once<T>(
     within: Duration,
     call: impl Future<Output = Result<T, ApiFailure>>,

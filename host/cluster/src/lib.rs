@@ -1,18 +1,19 @@
-//! From a kubeconfig to a target of load, and all that kperf does in a cluster beside the load.
+//! Resolves a kubeconfig to a load target, and implements all cluster operations other than the load itself.
 //!
-//! | folder | what it does |
+//! | module | purpose |
 //! | --- | --- |
-//! | [`virtual_nodes`] | node pools and test data; both stay until they are deleted |
-//! | [`preview`] | the existing objects that a run would change, and the permissions that it lacks |
-//! | [`session`] | changes of one run: single ones, bulks at a pace, clean-up by the run's label |
-//! | [`track`] | watches that follow objects through milestones |
-//! | [`server_metrics`] | what an API server says of itself |
-//! | [`access`] | what a run may ask for, and which objects are its own |
-//! | [`api`] | requests, errors, retries, discovery, lists |
+//! | [`virtual_nodes`] | node pools and data sets; both persist until they are deleted |
+//! | [`preview`] | existing objects that a run would modify, and missing RBAC permissions |
+//! | [`session`] | the writes of one run: single operations, rate-limited bulk operations, cleanup by run label |
+//! | [`track`] | watches that track objects through milestones |
+//! | [`server_metrics`] | scraping of the API server's `/metrics` |
+//! | [`access`] | grants, the gate, and ownership of objects by a run |
+//! | [`api`] | requests, errors, retries, discovery, paginated lists |
 //! | [`target`] | kubeconfigs, credentials, TLS, proxies |
 //!
-//! kube parses kubeconfigs and runs everything that yields credentials (exec plugins, OIDC); the measured path has its own
-//! connections and only takes TLS settings and headers from here. A secret is in no message and in no `Debug` output.
+//! kube parses kubeconfigs and runs the credential providers (exec plugins, OIDC). The load engine has its own
+//! connections and only takes TLS settings and headers from this crate. Secrets never appear in messages or `Debug`
+//! output.
 
 pub mod access;
 pub mod api;

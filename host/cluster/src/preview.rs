@@ -66,7 +66,7 @@ impl Inspector {
     }
 }
 
-/// `in shop`, `in a, b`, `in 40 namespaces`; empty for cluster-wide requests.
+/// Returns `in shop`, `in a, b` or `in a and 39 more namespaces`; empty for cluster-wide requests.
 fn describe_namespaces(namespaces: &[&str]) -> String {
     const MAX_NAMED: usize = 3;
     match namespaces {

@@ -1,16 +1,16 @@
-//! The server's side of a run: what every API server instance says of itself, before and after.
+//! Server-side metrics of a run, scraped from every API server instance before and after.
 //!
-//! Input: the target of a run. Output for each instance: its cores, CPU time and memory, requests and their times by verb
-//! and resource, what API Priority and Fairness rejected and let wait and which seats it had, what webhooks and etcd took,
-//! what is stored, and how long threads waited for a core.
+//! The input is the run's target. The output for each instance covers cores, CPU time and memory; request counts and
+//! latencies by verb and resource; API Priority and Fairness (APF) rejections, queue waits and seats; webhook and etcd
+//! latencies; stored objects; and the time that threads waited for a CPU.
 //!
 //! ```text
-//! find (addresses of the name, and those the cluster names) → scrape (one GET /metrics each) → text (lines)
-//!   → cores (what this machine knows of a server on it) → sample (one instance, one moment) → change (between two)
+//! discovery (DNS and EndpointSlice addresses) → scrape (one GET /metrics each) → text_format (parse lines)
+//!   → cpu_times (kernel statistics of a local server) → sample (one instance, one instant) → delta (two samples)
 //! ```
 //!
-//! Every address is dialled by itself under the server's TLS name, with the run's own credentials. Nothing of this
-//! is needed for a run: a server that does not show its numbers is a [`ScrapeFailure`] that says why.
+//! Each address is dialled separately, with the server's TLS name and the run's credentials. A run does not depend on
+//! these metrics: a server that does not expose them yields a [`ScrapeFailure`] with the reason.
 
 mod buckets;
 mod change;

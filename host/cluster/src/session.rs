@@ -1,8 +1,8 @@
-//! A run's dealings with the cluster: every call is checked against the run's grants, everything that it creates is
-//! labelled, recorded and stamped. The host's own work goes the same way without grants and label.
+//! A run's access to the cluster. Every call is checked against the run's grants, and every created object is labelled,
+//! recorded and timestamped. The host's own requests take the same path, without grants or the label.
 //!
 //! ```text
-//! grant (may the run do this?) → operation (label, retries) → api → server
+//! grants (authorise) → operation (label, retry) → api → server
 //! ```
 
 pub mod bulk;
@@ -38,7 +38,7 @@ use crate::{
 use objects::RunObjects;
 pub use retries::Retries;
 
-/// Most memory for the unfinished actions of a run, KiB.
+/// Memory budget for the unfinished actions of a run, in KiB.
 pub(crate) const ACTION_MEMORY_KIB: u32 = 256 << 10;
 
 #[derive(Debug)]
@@ -46,27 +46,27 @@ pub struct Session {
     cluster: Cluster,
     run: RunId,
     gate: Arc<Gate>,
-    /// Namespaces that the run has deleted and not seen gone: at any moment another user may take their names.
+    /// Namespaces that the run has deleted but not yet seen disappear. Another user may reuse their names at any time.
     leaving: Mutex<BTreeSet<String>>,
     objects: Mutex<RunObjects>,
     stamps: Arc<Stamps>,
-    /// True if the cluster by itself refuses pods that the Pod Security level `baseline` allows. Empty until that is
-    /// asked.
+    /// Whether the cluster's default policy rejects pods that the Pod Security level `baseline` allows. Determined on
+    /// first use.
     is_strict: OnceCell<bool>,
     epoch: Instant,
     stop: Stop,
     limits: RetryLimits,
     retries: Retries,
-    /// For the unfinished actions of bulks, KiB.
+    /// The memory budget for unfinished bulk actions, with one permit per KiB.
     action_memory: Arc<Semaphore>,
-    /// True for the host's own work, which needs no grants.
+    /// Whether this session is for the host's own requests, which need no grants.
     is_upkeep: bool,
 }
 
 impl Session {
-    /// For the host's own work, or for a bundled benchmark that has created nothing yet. `epoch` is the start of the
-    /// run, from which stamps count. After `stop` requests that are not sent yet fail with `interrupted`; an abort
-    /// gives up those in flight, too.
+    /// Creates a session for the host's own requests, or for a built-in benchmark that has not created anything yet.
+    /// `epoch` is the start of the run, to which timestamps are relative. After `stop`, requests that have not been
+    /// sent fail with `interrupted`; an abort also abandons requests in flight.
     pub fn new(
         cluster: Cluster,
         run: RunId,
@@ -93,8 +93,8 @@ impl Session {
         }
     }
 
-    /// For what the host itself sets up and what outlives a run, such as node pools: without grants, run's label,
-    /// records and stamps.
+    /// Creates a session for objects that the host sets up and that outlive a run, such as node pools. It checks no
+    /// grants, adds no run label, and records neither objects nor timestamps.
     pub fn upkeep(cluster: Cluster, stop: Stop) -> Self {
         Self {
             is_upkeep: true,
@@ -114,12 +114,12 @@ impl Session {
         self
     }
 
-    /// Decides about every call of the run, and about every request of its loads.
+    /// Returns the gate that authorises every call of the run and every request of its loads.
     pub fn gate(&self) -> &Arc<Gate> {
         &self.gate
     }
 
-    /// The API without grants, for the host's own work.
+    /// Returns the API client, which bypasses grants, for the host's own requests.
     pub fn cluster(&self) -> &Cluster {
         &self.cluster
     }
@@ -136,22 +136,22 @@ impl Session {
         &self.retries
     }
 
-    /// When each object was asked for.
+    /// Returns the request timings of the objects that the run has created.
     pub fn stamps(&self) -> &Stamps {
         &self.stamps
     }
 
-    /// What the run has created so far.
+    /// Returns a snapshot of the objects that the run has created.
     pub fn objects(&self) -> RunObjects {
         self.objects.lock().clone()
     }
 
-    /// Nanoseconds since the start of the run.
+    /// Converts an instant to nanoseconds since the start of the run.
     pub fn ns_at(&self, at: Instant) -> u64 {
         u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// For calls that do not go through the session, such as watches.
+    /// Authorises a call that does not go through the session, such as a watch.
     pub fn decide(&self, request: &Request<'_>) -> Result<(), ApiFailure> {
         if self.is_upkeep {
             return Ok(());
@@ -171,7 +171,8 @@ impl Session {
         })
     }
 
-    /// [`Self::decide`] for a resource of the server. Subresource, namespace and name are empty if there are none.
+    /// Like [`Self::authorize`], for a discovered resource. Subresource, namespace and name are empty if they do not
+    /// apply.
     pub fn allow(
         &self,
         verb: Verb,
@@ -190,14 +191,14 @@ impl Session {
         })
     }
 
-    /// Fails unless the run itself may do everything that a grant allows. Only then may it hand the grant on.
+    /// Fails unless the run itself may do everything that the grant allows, which is required to delegate the grant.
     pub fn covers(&self, grant: &Grant) -> Result<(), ApiFailure> {
         grant
             .requests()
             .try_for_each(|request| self.decide(&request))
     }
 
-    /// Notes an object before it is asked for. `name` is empty if the server generates it.
+    /// Records an object before its creation is requested. `name` is empty if the server generates it.
     pub(crate) fn record(&self, resource: &Arc<Resource>, namespace: &str, name: &str) {
         let mut objects = self.objects.lock();
         objects.add(resource, namespace);
@@ -207,7 +208,7 @@ impl Session {
         }
     }
 
-    /// The object as it is now, whether or not the run may read it.
+    /// Fetches the current object without checking the run's grants.
     pub(crate) async fn stored(
         &self,
         resource: &Resource,
@@ -218,7 +219,7 @@ impl Session {
             .await
     }
 
-    /// Sends a call that may be repeated, with retries.
+    /// Runs an idempotent call with retries.
     pub(crate) async fn retried<T, F>(&self, call: impl FnMut() -> F) -> Result<T, ApiFailure>
     where
         F: Future<Output = Result<T, ApiFailure>>,

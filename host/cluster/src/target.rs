@@ -1,4 +1,4 @@
-//! From a kubeconfig, a service account or flags to a target that can be dialled.
+//! Resolves a kubeconfig, a service account or flags to a target that can be dialled.
 //!
 //! ```text
 //! TargetSource → kubeconfig | in-cluster | flags → kube::Config → address, TLS, proxy, credentials → Target

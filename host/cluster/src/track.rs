@@ -1,28 +1,30 @@
-//! Tracking: many objects through named milestones, natively.
+//! Native tracking of many objects through named milestones.
 //!
-//! Input: a [`TrackSpec`] (which objects, which milestones, what to keep) and access to a cluster.
-//! Output: [`Counts`] at any time, a wake-up when enough objects have reached a milestone, and in the end a record of
-//! each object with two times for each milestone: when this host read the event, and what the API itself says.
+//! The input is a [`TrackSpec`] (the objects, the milestones and the fields to capture) and access to a cluster. A
+//! tracker provides [`Counts`] at any time, can wait until enough objects have reached a milestone, and finally returns
+//! a record for each object. A record has two timestamps for each milestone: the time at which this host read the
+//! event, and the time reported by the API.
 //!
 //! ```text
-//! spec → plan ─────────────┐
-//! follow (list, watch: batch) → lines → extract → ledger → tracker (counts, wait, objects)
+//! spec → plan ──────────────────────────────────────┐
+//! watcher (list, watch: batch) → lines → extract → store → tracker (counts, wait, objects)
 //! ```
 //!
-//! One watch serves a resource, namespace and selection however many objects there are. It runs on a thread
-//! of its own, and bytes are stamped when they are read, before anything is parsed, so no other work
-//! moves a stamp.
+//! One watch serves a resource, namespace and selector, regardless of the number of objects. It runs on a dedicated
+//! thread, and bytes are timestamped when they are read, before parsing, so other work does not affect the timestamps.
 //!
 //! Invariants:
-//! - An object is its UID. Deleted and made again under the same name is another object.
-//! - A milestone is reached once and stays reached; [`Counts::now`] says for how many objects it holds now.
-//! - News is lost only with its object: what is made *and* deleted while the watch is away is never seen.
-//! - Events that are there at once have one time: how far apart they happened is not known.
-//! - A stamp that is not the time of the event says so: [`Stamp::initial`] (there before tracking began),
-//!   [`Stamp::inferred`] (found out by listing again), [`Stamp::resumed`] (read right after a gap).
-//! - Memory is per object, never per event.
+//! - An object is identified by its UID. An object that is deleted and recreated under the same name is a different
+//!   object.
+//! - A milestone is reached once and stays reached. [`Counts::current`] counts the objects that currently satisfy it.
+//! - An object is missed only if it is both created *and* deleted while the watch is disconnected.
+//! - Events that are read together share one timestamp, because the time between them is unknown.
+//! - A timestamp that is not the time of the event is flagged: [`MilestoneTimestamp::initial`] (reached before tracking
+//!   started), [`MilestoneTimestamp::inferred`] (discovered by a relist) or [`MilestoneTimestamp::resumed`] (read right
+//!   after a gap).
+//! - Memory use grows with the number of objects, not with the number of events.
 //!
-//! [`Ledger`] is all of it but the network.
+//! [`ObjectStore`] implements everything except the network I/O.
 
 mod batch;
 mod check;

@@ -1,4 +1,4 @@
-//! Virtual nodes and test data. They belong to no run, and stay until they are deleted.
+//! Virtual nodes and test data. They do not belong to a run, and persist until they are deleted.
 
 pub mod dataset;
 pub mod nodepool;

@@ -1,10 +1,10 @@
-//! Measures how late requests leave the engine, and how much CPU pacing costs per request.
+//! Measures the engine's send lag and the CPU cost of pacing per request.
 //!
-//! Runs the whole engine at 10 000 requests a second for three seconds against a server in this process that answers at once
-//! (HTTP/2 without TLS, loopback). Prints how long after its intended time each request was sent, if a client was free, and the
-//! CPU time of the shard per request. The goal is p99 ≤ 200 µs on an idle core; on a busy machine the result shows how busy the
-//! machine is. `KPERF_BENCH_TICK_US=500` turns on ticks of 500 µs. Afterwards a closed loop on 10 connections with 10 streams
-//! each shows the cost at full load.
+//! Runs the whole engine at 10,000 req/s for 3 s against an in-process server that responds immediately (HTTP/2 without
+//! TLS, loopback). Prints the send lag (the delay after the scheduled time, given an idle client) and the shard's CPU
+//! time per request. The goal is p99 ≤ 200 µs on an idle core; on a busy machine the result reflects the machine's
+//! load. `KPERF_BENCH_TICK_US=500` enables ticks of 500 µs. A second, closed-loop phase on 10 connections with 10
+//! streams each shows the cost at full load.
 //!
 //! Run: `cargo bench -p kperf-load --bench pace`.
 #![allow(

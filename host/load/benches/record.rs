@@ -1,7 +1,8 @@
-//! Measures the cost of recording one answered request.
+//! Measures the cost of recording one completed request.
 //!
-//! Records response and service times that are spread as real latencies are. Every request pays for this recording, so it must
-//! take only nanoseconds. Times are added to histograms, merged and encoded only once per interval and once per report.
+//! Records response and service times with a realistic latency distribution. Every request pays this cost, so it must
+//! stay in the nanosecond range. Samples are added to histograms, merged and encoded only once per interval and once
+//! per report.
 //!
 //! Run: `cargo bench -p kperf-load --features criterion --bench record`.
 #![allow(missing_docs, reason = "the harness makes undocumented items")]

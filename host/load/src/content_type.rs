@@ -17,7 +17,7 @@ const API_TYPES: [&[u8]; 5] = [
     b"application/cbor",
     b"application/cbor-seq",
 ];
-/// Subresources that return foreign content: those of Kubernetes, then those of KubeVirt.
+/// Subresources that return non-API content: Kubernetes subresources first, then KubeVirt subresources.
 const RAW_SUBRESOURCES: [&str; 9] = [
     "log",
     "proxy",
@@ -29,10 +29,10 @@ const RAW_SUBRESOURCES: [&str; 9] = [
     "usbredir",
     "vsock",
 ];
-/// Longest media type that is quoted in an error.
+/// Maximum length of a media type that is quoted in an error.
 const MAX_QUOTED_BYTES: usize = 80;
 
-/// True if a `Content-Type` is that of API objects.
+/// Returns true if `content_type` is a media type of API objects.
 #[must_use]
 pub fn is_api_type(content_type: &[u8]) -> bool {
     content_type == JSON || {

@@ -1,7 +1,7 @@
 //! Opens connections on all shards, runs phases on them, and merges the results.
 //!
-//! All calls block: call them from a thread without an async runtime. The shards live as long as the engine, and so do their
-//! connections: phases of one run share them.
+//! All calls block, so make them from a thread without an async runtime. The shards and their connection pools live as
+//! long as the engine and are shared by all phases of a run.
 
 mod merge;
 
@@ -31,7 +31,7 @@ use merge::Merge;
 
 #[derive(Debug)]
 pub struct Engine {
-    /// Client i works on connection i mod conns, which belongs to shard i mod conns mod shards.
+    /// Client `i` uses connection `i % conns`, which belongs to shard `i % conns % shards`.
     shards: Vec<Shard>,
     config: Arc<EngineConfig>,
     report: ConnectReport,
@@ -47,21 +47,21 @@ struct Shard {
 #[derive(Clone, Debug)]
 pub struct ConnectReport {
     pub count: u32,
-    /// At most the number of connections.
+    /// Number of shards; never more than the number of connections.
     pub shards: u32,
     pub protocol: Protocol,
-    /// Time from dial to the end of the last handshake, nanoseconds.
+    /// Time from dialling to the end of the last handshake, in nanoseconds.
     pub connect_time: TimeHistogram,
-    /// The lowest limit of concurrent streams that the server advertised on a connection; none with HTTP/1.1.
+    /// The lowest concurrent stream limit that the server advertised on any connection; `None` for HTTP/1.1.
     pub max_streams: Option<u32>,
 }
 
-/// Time from the moment when all shards are ready to their common start, so that all their clients wait for the first request
+/// Delay between all shards being ready and their common start, so that every client is waiting for its first request
 /// by then.
 const START_MARGIN: Duration = Duration::from_millis(10);
-/// How often the engine checks for a stop while it waits for the start.
+/// How often the engine polls the stop signal while it waits for the start.
 const STOP_CHECK: Duration = Duration::from_millis(50);
-/// How often the engine checks that the threads of shards that send no messages are still alive.
+/// How often the engine checks that the shard threads are alive while no messages arrive.
 const HEALTH_CHECK: Duration = Duration::from_millis(500);
 
 impl Engine {
@@ -88,7 +88,7 @@ impl Engine {
         for shard in 0..shards {
             let (commands, receiver) = mpsc::unbounded_channel();
             let thread = spawn(shard, receiver).map_err(|error| failed(&error))?;
-            // Connection c belongs to shard c mod shards.
+            // Connection `c` belongs to shard `c % shards`.
             let connections = (shard..conns).step_by(shards as usize).collect();
             let sent = commands.send(Command::Connect {
                 target: Arc::clone(&target),
@@ -125,7 +125,8 @@ impl Engine {
         self.report.clone()
     }
 
-    /// Runs one phase to its end. There is always a result: [`PhaseResult::ended`] says if the phase failed.
+    /// Runs one phase to completion. Always returns a result; [`PhaseResult::end_reason`] shows whether the phase
+    /// failed.
     pub fn run(
         &mut self,
         plan: &PhasePlan,
@@ -136,7 +137,8 @@ impl Engine {
         self.run_at(None, plan, source, stop, on_interval)
     }
 
-    /// Runs one phase that starts at a given time of day, or at once if that is past. Sources are opened before the start.
+    /// Runs one phase that starts at a wall-clock time, or immediately if that time has passed. Sources are opened
+    /// before the start.
     pub fn run_at(
         &mut self,
         at: Option<SystemTime>,
@@ -145,7 +147,8 @@ impl Engine {
         stop: &Stop,
         on_interval: &mut dyn FnMut(Interval),
     ) -> PhaseResult {
-        // Clients are dealt out to the shards in turn, so with fewer clients than shards only the first shards have one.
+        // Clients are assigned to shards round-robin, so with fewer clients than shards only the first shards take
+        // part.
         let shards = self.report.shards.min(plan.clients.max(1));
         let mut merge = Merge::new(plan, &self.config, shards);
         if let Err(error) = check(plan) {
@@ -176,7 +179,7 @@ impl Engine {
             }
         }
         if merge.has_failed() {
-            // Dropping `starts` ends the phase on the shards that are ready and wait for the start.
+            // Dropping `start_senders` ends the phase on the shards that are ready and waiting for the start.
             return merge.finish();
         }
         for (shard, (names, recycle)) in ready {
@@ -202,7 +205,7 @@ impl Engine {
         merge.finish()
     }
 
-    /// Gives a phase to its shards, which open their sources and wait for the start.
+    /// Assigns a phase to its shards, which open their sources and wait for the start.
     fn open_sources(
         &self,
         plan: &PhasePlan,
@@ -217,8 +220,8 @@ impl Engine {
     ) {
         let (messages, received) = std_mpsc::channel();
         let plan = Arc::new(plan.clone());
-        // The limit for outages is only for phases without a duration: others end by themselves, and count the arrivals that
-        // came due during an outage.
+        // `max_outage` applies only to phases without a duration. Other phases end on their own, and count the arrivals
+        // that were scheduled during an outage.
         let outage = self.config.max_outage.filter(|_| plan.duration.is_none());
         let outage = outage.map(Outage::new);
         let mut starts = Vec::new();
@@ -254,7 +257,7 @@ impl Engine {
         (starts, received)
     }
 
-    /// The next message of a shard. None if a shard has died, which this reports to `merge`.
+    /// Receives the next shard message. Returns `None` if a shard has died, and reports the failure to `merger`.
     fn next_message(
         &self,
         received: &std_mpsc::Receiver<ShardMessage>,
@@ -307,10 +310,10 @@ fn shard_died(shard: u32) -> SourceError {
     }
 }
 
-/// Sleeps until shortly before a given time of day, or until the phase is stopped.
+/// Sleeps until shortly before the wall-clock time `start_at`, or until the phase is stopped.
 fn wait_until(at: SystemTime, stop: &Stop) {
     while !stop.is_stopped() {
-        // The system's clock may be changed during the wait, so read it again.
+        // The system clock may be adjusted during the wait, so read it again.
         let left = at
             .duration_since(SystemTime::now())
             .unwrap_or_default()
@@ -322,7 +325,7 @@ fn wait_until(at: SystemTime, stop: &Stop) {
     }
 }
 
-/// Rejects a plan with impossible values.
+/// Rejects an invalid phase configuration.
 fn check(plan: &PhasePlan) -> Result<(), SourceError> {
     let invalid = |what: &str| {
         Err(SourceError {

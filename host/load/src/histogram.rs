@@ -1,7 +1,8 @@
-//! Histograms of times: nanoseconds from 100 ns to 1 h, with three significant digits. Longer times count as 1 h.
+//! Histograms of durations in nanoseconds, from 100 ns to 1 h with three significant digits. Longer durations count as
+//! 1 h.
 //!
-//! The buckets are those of an HdrHistogram with these bounds. Only buckets in use are kept, so that a kind of request with few
-//! answers takes a few hundred bytes instead of the 216 KiB of all buckets.
+//! The buckets match those of an HdrHistogram with these bounds. Storage is sparse, so a series with few responses
+//! takes a few hundred bytes instead of the 216 KiB that all buckets would need.
 
 use std::cmp::Ordering;
 
@@ -13,22 +14,22 @@ pub use buckets::{BUCKETS, Bucket};
 pub use file::{DecodeError, decode, decode_ours, encode};
 pub use log::TimeLog;
 
-/// The shortest time that a histogram distinguishes from zero.
+/// The lowest value that a histogram distinguishes from zero.
 pub const LOWEST_NS: u64 = 100;
-/// The longest time of a histogram; longer ones count as this.
+/// The highest trackable value; larger values are clamped.
 pub const HIGHEST_NS: u64 = 3_600_000_000_000;
 /// Significant decimal digits.
 pub const DIGITS: u8 = 3;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TimeHistogram {
-    /// Buckets in use, ascending.
+    /// Non-empty buckets in ascending order.
     counts: Vec<Count>,
     /// Sum of all counts.
     len: u64,
 }
 
-/// A bucket's number in the upper 16 bits and its count in the lower 48: half the memory of two fields.
+/// A bucket index in the upper 16 bits and its count in the lower 48, which takes half the memory of two fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Count(u64);
 
@@ -50,7 +51,7 @@ impl Count {
 }
 
 impl TimeHistogram {
-    /// Makes a histogram of counts. The buckets must ascend.
+    /// Builds a histogram from bucket counts. The buckets must be in ascending order.
     pub fn from_counts(counts: impl IntoIterator<Item = (Bucket, u64)>) -> Self {
         let mut sum = Self::default();
         for (bucket, count) in counts {
@@ -60,7 +61,7 @@ impl TimeHistogram {
         sum
     }
 
-    /// Buckets in use, ascending, and their counts.
+    /// Non-empty buckets and their counts, in ascending order.
     pub fn counts(&self) -> impl Iterator<Item = (Bucket, u64)> + '_ {
         self.counts.iter().map(|one| (one.bucket(), one.count()))
     }
@@ -108,7 +109,7 @@ impl TimeHistogram {
         *self = sum;
     }
 
-    /// Adds times by their buckets, in any order.
+    /// Adds one sample for each element of `buckets`, which may be in any order.
     pub fn add_buckets(&mut self, buckets: &mut [Bucket]) {
         buckets.sort_unstable();
         let sorted = buckets.chunk_by(|one, next| one == next);
@@ -116,7 +117,7 @@ impl TimeHistogram {
         self.add(&Self::from_counts(sorted));
     }
 
-    /// Adds a time, in nanoseconds.
+    /// Records a value in nanoseconds.
     pub fn record(&mut self, ns: u64) {
         self.insert(Count::new(Bucket::of(ns), 1));
     }
@@ -131,7 +132,7 @@ impl TimeHistogram {
         self.len = self.len.saturating_add(new.count());
     }
 
-    /// Number of times.
+    /// Number of samples.
     #[must_use]
     pub fn len(&self) -> u64 {
         self.len
@@ -142,17 +143,17 @@ impl TimeHistogram {
         self.len == 0
     }
 
-    /// The shortest time in nanoseconds; 0 if the histogram is empty.
+    /// The minimum in nanoseconds; 0 if the histogram is empty.
     #[must_use]
     pub fn min(&self) -> u64 {
         self.counts.first().map_or(0, |one| one.bucket().lowest())
     }
 
-    /// The longest time in nanoseconds; 0 if the histogram is empty.
+    /// The maximum in nanoseconds; 0 if the histogram is empty.
     #[must_use]
     pub fn max(&self) -> u64 {
         let last = self.counts.last().map(|one| one.bucket());
-        // HdrHistogram also returns 0 if all times are in the first bucket (0 to 63 ns).
+        // HdrHistogram also returns 0 if all values are in the first bucket (0 to 63 ns).
         let last = last.filter(|bucket| bucket.lowest() > 0);
         last.map_or(0, Bucket::highest)
     }
@@ -178,8 +179,8 @@ impl TimeHistogram {
         (squares.sum::<f64>() / self.len.max(1) as f64).sqrt()
     }
 
-    /// The quantile `q` (0 to 1) in nanoseconds, by nearest rank as in kperf, exact to three digits. None if the histogram is
-    /// empty.
+    /// The quantile `q` (0 to 1) in nanoseconds, accurate to three digits. Uses the nearest-rank method, like kperf.
+    /// Returns `None` if the histogram is empty.
     #[must_use]
     pub fn quantile(&self, q: f64) -> Option<u64> {
         if self.is_empty() {

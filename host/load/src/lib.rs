@@ -1,9 +1,11 @@
-//! The load engine: it decides when a request leaves, sends it, and measures what comes back.
+//! The load engine: schedules requests, sends them and measures the responses.
 //!
-//! [`request`] says what is sent, `pace` when, `net` how; [`measure`] records the answers, and `shard` is the thread on which
-//! all this runs. [`Engine`] merges the measurements of all shards to one [`result`]; [`mix`] makes one source of several.
-//! README.md follows one request through the files.
-//! Nothing in here knows of plugins, of Kubernetes clients or of command lines.
+//! [`request`] defines the requests, `rate_limiter` schedules them, and `net` sends them over the connection pool.
+//! [`measure`] records the responses, and `shard` is the thread that runs these steps. [`Engine`] merges the
+//! measurements of all shards into one [`result`]; [`mix`] combines several sources into one. README.md traces one
+//! request through the files.
+//!
+//! This crate has no knowledge of plugins, Kubernetes clients or the command line.
 
 pub mod content_type;
 mod engine;

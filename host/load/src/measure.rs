@@ -1,7 +1,7 @@
-//! Records the results of requests, classifies failures, and checks the engine itself.
+//! Records request outcomes, classifies failures, and runs the load generator's self-check.
 //!
-//! Recording never fails and takes constant time. It allocates only when a series has more answers than in any earlier
-//! interval.
+//! Recording never fails and takes constant time. It allocates only when a series has more responses than in any
+//! earlier interval.
 
 pub(crate) mod delivery;
 mod failure;

@@ -1,6 +1,8 @@
-//! Combines several sources: each request is drawn from one of them at random, in proportion to its share. The same seed draws
-//! the sources in the same order. The mix ends with the first source that ends, unless that source only holds watches, which
-//! are there for the others.
+//! Combines several sources by weighted random selection: each request comes from one source, in proportion to its
+//! shares. The same seed gives the same sequence.
+//!
+//! The mix ends when the first source ends. A source that only holds watches is exempt, because its watches accompany
+//! the other sources' load.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +17,7 @@ pub struct Mix {
     /// Cumulative sums of the entries' shares. A random number below the last sum selects an entry.
     tickets: Vec<u64>,
     random: SplitMix64,
-    /// The entry that was drawn while it had no request ready. The next request must come from it.
+    /// The entry that was selected while it had no request ready. The next request must come from this entry.
     owed: Option<usize>,
     is_done: bool,
 }
@@ -47,9 +49,10 @@ impl std::fmt::Debug for Mix {
     }
 }
 
-/// Most requests to fetch from an entry at once.
+/// Maximum number of requests to fetch from an entry at once.
 const ENTRY_BATCH: u32 = 64;
-/// The same for an entry that reacts to outcomes: with fewer requests prefetched, it decides by newer outcomes.
+/// The batch size for an entry that reacts to outcomes. With fewer prefetched requests, the entry acts on more recent
+/// outcomes.
 const REACTIVE_BATCH: u32 = 16;
 
 impl Mix {
@@ -109,7 +112,7 @@ impl Mix {
         self.tickets.partition_point(|last| *last <= ticket)
     }
 
-    /// Draws no more from an entry. False if no other is left.
+    /// Excludes an entry from selection. Returns false if no other entry remains.
     fn leave_out(&mut self, index: usize) -> bool {
         let before = index
             .checked_sub(1)
@@ -122,7 +125,7 @@ impl Mix {
         self.tickets.last().is_some_and(|last| *last > 0)
     }
 
-    /// The entry to which a template of the mix belongs.
+    /// The index of the entry that owns a template of the mix.
     fn entry_of(&self, template: u32) -> Option<usize> {
         let after = self
             .entries
@@ -132,7 +135,8 @@ impl Mix {
 }
 
 impl Entry {
-    /// Appends the entry's next request to `out`. Returns false if none is ready; `is_done` then tells if the entry has ended.
+    /// Appends the entry's next request to `out`. Returns false if no request is ready; `is_done` is then set if the
+    /// entry has ended.
     fn give(
         &mut self,
         limit: u32,
@@ -181,7 +185,7 @@ impl Source for Mix {
     }
 
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError> {
-        // A single entry needs no drawing; a replay is always a single entry.
+        // A single entry needs no random selection. A replay is always a single entry.
         if let ([only], false) = (self.entries.as_mut_slice(), self.is_done) {
             return only.source.next(limit);
         }
@@ -203,7 +207,7 @@ impl Source for Mix {
                     continue;
                 }
                 if !self.is_done {
-                    // Keep the shares: no other entry may take the turn of one that waits for outcomes.
+                    // Preserve the shares: no other entry may replace an entry that is waiting for outcomes.
                     self.owed = Some(index);
                 }
                 break;

@@ -1,12 +1,15 @@
-//! Connections to the server, and the exchanges on them.
+//! The connection pool, its connections, and the HTTP exchanges on them.
 //!
-//! [`exchange`] is the interface: a client opens a stream on its [`connection::Connection`] with a prepared request, and gets
-//! one [`exchange::Completion`]. Streams, flow control, GOAWAY and redialling are handled inside this module, which does not
-//! know how results are counted or named. All of it runs on the thread of one shard.
+//! [`exchange`] is the interface: a client opens a stream on its [`connection::Connection`] with a prepared request,
+//! and receives one [`exchange::Completion`]. This module handles streams, flow control, GOAWAY and reconnects. It does
+//! not know how results are counted or named. All of its code runs on the thread of one shard.
 //!
-//! Invariants: the server's limit of streams is never exceeded; a receive time is never later than its use and never earlier
-//! than the send; bodies are counted and not kept, except for bounded parts; without a Retry-After, a request is sent again
-//! only if the server has not processed it.
+//! Invariants:
+//!
+//! - The server's concurrent stream limit is never exceeded.
+//! - A receive timestamp is never in the future and never earlier than the send.
+//! - Bodies are counted and discarded, except for bounded parts.
+//! - Without a `Retry-After`, a request is resent only if the server has not processed it.
 
 mod body;
 pub(crate) mod capture;

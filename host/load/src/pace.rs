@@ -1,8 +1,10 @@
-//! Decides when each request of a phase is due.
+//! The rate limiter: decides when each request of a phase is sent.
 //!
-//! Input: the rate, the clients of this shard among all clients, and the time. Output: arrivals with their intended times. The
-//! time of an arrival depends only on its index, so a slow server, a late wake-up or a paused process cannot shift the
-//! schedule. Times are nanoseconds from the start of the phase; [`clock`] converts them from and to [`std::time::Instant`].
+//! Its inputs are the rate, this shard's subset of the clients, and the current time. Its output is arrivals with their
+//! scheduled times. The scheduled time depends only on the arrival's index, so a slow server, a late wake-up or a
+//! paused process cannot shift the schedule; this avoids coordinated omission.
+//!
+//! Times are nanoseconds since the start of the phase; [`clock`] converts them to and from [`std::time::Instant`].
 
 pub(crate) mod clock;
 pub(crate) mod dispatch;

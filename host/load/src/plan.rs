@@ -1,4 +1,4 @@
-//! The engine's input: the server, settings for a run, and a plan for each phase.
+//! The engine's configuration: the target server, the settings of a run, and the settings of each phase.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
@@ -9,11 +9,11 @@ pub struct Target {
     /// Host name or address as written in the URL; also sent as `:authority`.
     pub host: String,
     pub port: u16,
-    /// Addresses to connect to; empty = resolve `host`.
+    /// Addresses to connect to. If empty, `host` is resolved.
     pub addresses: Vec<SocketAddr>,
     /// Path prefix of the server URL without a trailing slash; may be empty.
     pub path_prefix: String,
-    /// None = plain HTTP. The engine sets ALPN.
+    /// `None` means plain HTTP. The engine sets ALPN.
     pub tls: Option<Tls>,
     /// Headers of every request, including `authorization`. They are read at the start of a phase, once a second, and soon
     /// after a 401, so that renewed credentials take effect.
@@ -68,8 +68,8 @@ pub trait HeaderProvider: Send + Sync + std::fmt::Debug {
     /// The current headers. Must not block: shards call it between requests.
     fn headers(&self) -> HeaderMap;
 
-    /// Called when the server has answered 401 to a request with these headers. Must not block. True if newer headers are being
-    /// fetched.
+    /// Called when the server responded with 401 to a request with these headers. Must not block. Returns true if new
+    /// headers are being fetched.
     fn refused(&self, _headers: &HeaderMap) -> bool {
         false
     }
@@ -112,28 +112,32 @@ pub enum Protocol {
 /// Settings for all phases of a run.
 #[derive(Clone, Debug)]
 pub struct EngineConfig {
-    /// Number of threads, each with its own connections, so no more than `conns` are used; none = one.
+    /// Number of threads; `None` means one. Each thread has its own connection pool, so at most `conns` threads are
+    /// used.
     pub shards: Option<u32>,
-    /// Number of connections, opened before the first phase. Connection c belongs to shard c mod shards.
+    /// Total number of connections in the connection pools, opened before the first phase. Connection `c` belongs to
+    /// shard `c % shards`.
     pub conns: u32,
     pub protocol: Protocol,
-    /// Time limit for connecting, including TLS and HTTP/2 handshakes.
+    /// Timeout for connecting, including the TLS and HTTP/2 handshakes.
     pub connect_timeout: Duration,
-    /// Time limit from the actual send of a request to the last byte of its response; none = no limit.
+    /// Timeout from the actual send of a request to the last byte of its response; `None` means no timeout.
     pub deadline: Option<Duration>,
-    /// Longest wait for requests in flight after the last send; none = each request has until its deadline.
+    /// Maximum wait for in-flight requests after the last send. With `None`, each request has until its deadline.
     pub drain: Option<Duration>,
-    /// A phase without a duration ends once there was no connection to the server for this long; none = never.
+    /// A phase without a duration ends once the server has been unreachable for this long; `None` means never.
     pub max_outage: Option<Duration>,
-    /// Most arrivals that wait for a free client; further ones are dropped. None = ten seconds of arrivals, at least 10 000.
+    /// Maximum number of arrivals that wait for an idle client; further arrivals are dropped. `None` means ten seconds
+    /// of arrivals, but at least 10,000.
     pub max_backlog: Option<u64>,
     /// Arrivals within one tick are sent together; zero sends each at its own time.
     pub tick: Duration,
-    /// Longest pause before sockets are read, so that one read brings several responses. The pause is at most an eighth of the
-    /// time that fast responses take, and never delays an arrival. A response that is alone on its connection keeps its exact
-    /// time, and may wait longer. Zero = no pause of either kind, as without the kernel's timestamps.
+    /// Maximum pause before sockets are read, so that one read returns several responses. The pause is at most an
+    /// eighth of the latency of fast responses, and never delays an arrival. A response that is alone on its connection
+    /// keeps its exact timestamp, so its read may be delayed for longer. Zero disables both kinds of pause, as does the
+    /// lack of kernel timestamps.
     pub pile_up: Duration,
-    /// Let the kernel record when data was received, where it can.
+    /// Use kernel receive timestamps where they are available.
     pub kernel_timestamps: bool,
     pub user_agent: HeaderValue,
     /// `accept` header for templates without one.
@@ -141,14 +145,14 @@ pub struct EngineConfig {
     /// Let the server compress response bodies, as client-go does.
     pub gzip: bool,
     pub interval: Duration,
-    /// Keep the data of every single exchange.
+    /// Store a raw sample for every exchange.
     pub raw: bool,
-    /// Keep the data of failed exchanges, at most a hundred thousand, even if `raw` is off.
+    /// Store raw samples for failed exchanges, at most 100,000, even if `raw` is off.
     pub failures: bool,
 }
 
 impl EngineConfig {
-    /// Zero without the kernel's timestamps: responses that are read later would seem to have taken longer.
+    /// The coalescing window, or zero without kernel timestamps: delayed reads would then inflate the latencies.
     pub(crate) fn usable_pile_up(&self) -> Duration {
         if crate::net::KERNEL_STAMPS && self.kernel_timestamps {
             self.pile_up
@@ -157,7 +161,7 @@ impl EngineConfig {
         }
     }
 
-    /// Most arrivals of a phase that wait for a free client.
+    /// Maximum number of arrivals that wait for an idle client in `phase`.
     #[must_use]
     pub fn max_backlog_of(&self, plan: &PhasePlan) -> u64 {
         let ten_seconds = (plan.pace.rate_per_sec() * 10.0) as u64;
@@ -167,9 +171,9 @@ impl EngineConfig {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub enum Pace {
-    /// Closed loop: each client sends its next request as soon as the last one is answered.
+    /// Each client sends its next request as soon as it has received the previous response.
     Closed,
-    /// Open loop: the i-th arrival is intended at start + i / rate, however slow the server is.
+    /// The rate limiter schedules arrival `i` at `start + i / rate`, regardless of the server's speed.
     Open {
         /// Arrivals per second over all shards; finite and above 0.
         rate_per_sec: f64,
@@ -177,7 +181,7 @@ pub enum Pace {
 }
 
 impl Pace {
-    /// Takes requests per second; 0 = closed loop.
+    /// Creates the pacing for a rate in requests per second; 0 means closed loop.
     #[must_use]
     pub fn new(rate_per_sec: f64) -> Self {
         if rate_per_sec == 0.0 {
@@ -187,7 +191,7 @@ impl Pace {
         }
     }
 
-    /// Requests per second; 0 = closed loop.
+    /// The rate in requests per second; 0 for a closed loop.
     #[must_use]
     pub fn rate_per_sec(self) -> f64 {
         match self {
@@ -197,7 +201,7 @@ impl Pace {
     }
 }
 
-/// The plan of one phase: a spec of a profile with all defaults filled in.
+/// The configuration of one phase: a profile's `spec` with all defaults applied.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PhasePlan {
     /// Name in reports.
@@ -207,8 +211,8 @@ pub struct PhasePlan {
     pub total: Option<u64>,
     /// How long requests are sent.
     pub duration: Option<Duration>,
-    /// Number of clients. Client i uses connection i mod conns.
+    /// Number of clients. Client `i` uses connection `i % conns`.
     pub clients: u32,
-    /// How often a request is retried after a 429 or 5xx with Retry-After.
+    /// Maximum number of retries after a 429 or 5xx with `Retry-After`.
     pub max_retries: u32,
 }

@@ -1,5 +1,5 @@
-//! The measurements of a phase. They include complete histograms, so results of shards, pods and days can be merged without
-//! loss.
+//! The measurements of a phase. They include complete histograms, so results from different shards, pods and days merge
+//! losslessly.
 
 use std::{
     collections::BTreeMap,
@@ -8,7 +8,7 @@ use std::{
 
 use crate::{histogram::TimeHistogram, request::SourceError};
 
-/// Most distinct error keys per series; further errors are counted under [`OTHER_ERRORS`].
+/// Maximum number of distinct error keys per series; further errors are counted under [`OTHER_ERRORS`].
 pub(crate) const MAX_ERROR_KEYS: usize = 64;
 pub(crate) const OTHER_ERRORS: &str = "unknown/other";
 
@@ -17,13 +17,13 @@ pub(crate) const OTHER_ERRORS: &str = "unknown/other";
 pub struct Series {
     /// The name given by the template.
     pub name: String,
-    /// Nanoseconds from the intended send to the last byte of the response. Requests that timed out count with the time that
-    /// they were waited for; other failures are left out.
+    /// Nanoseconds from the scheduled send to the last byte of the response. A request that timed out is recorded with
+    /// the time until it was cancelled; other failures are excluded.
     pub response_time: TimeHistogram,
-    /// The same times, counted from the actual send.
+    /// Like `response_time`, but measured from the actual send.
     pub service_time: TimeHistogram,
     pub sent: u64,
-    /// Number of responses with status 2xx that were read to their end.
+    /// Number of 2xx responses that were read completely.
     pub succeeded: u64,
     /// Number of all other finished requests.
     pub failed: u64,
@@ -82,11 +82,11 @@ pub type Counters = BTreeMap<&'static str, u64>;
 
 /// Names of counters of phases and series.
 pub mod counter {
-    /// Arrivals that came due.
+    /// Arrivals whose scheduled time was reached.
     pub const INTENDED: &str = "intended";
     /// Requests that were sent. A retry does not count again.
     pub const SENT: &str = "sent";
-    /// Requests that were sent later after their intended time than 1 ms or a tick, whichever is longer.
+    /// Requests that were sent more than 1 ms or one tick, whichever is longer, after their scheduled time.
     pub const LATE: &str = "late";
     /// Arrivals that were never sent, because the backlog was full or the phase was over.
     pub const DROPPED: &str = "dropped";
@@ -96,10 +96,10 @@ pub mod counter {
     pub const STREAM_WAITS: &str = "stream_waits";
     /// Events received by watches. Only in the counters of a series.
     pub const WATCH_EVENTS: &str = "watch_events";
-    /// Held watches that the server ended before their time, without an error. Only in the counters of a series.
+    /// Held watches that the server ended early, without an error. Only in the counters of a series.
     pub const WATCHES_ENDED: &str = "watches_ended";
-    /// Size of the response bodies before compression. Only in the counters of a series. Watches, and compressed bodies that
-    /// broke off, count with the size that was received.
+    /// Uncompressed size of the response bodies. Only in the counters of a series. Watches and truncated compressed
+    /// bodies count with their received size.
     pub const UNCOMPRESSED_BYTES: &str = "uncompressed_bytes";
     /// Connections on which the server sent a GOAWAY.
     pub const GOAWAYS: &str = "goaways";
@@ -107,15 +107,15 @@ pub mod counter {
     pub const REDIALS: &str = "redials";
     /// Requests that were sent again because the server had not processed them.
     pub const RESENT: &str = "resent";
-    /// Requests that were due, with a client free, when the source had nothing ready.
+    /// Arrivals that had an idle client, but for which the source had no request ready.
     pub const FEED_STARVED: &str = "feed_starved";
-    /// Requests without an answer when the last request was sent. Together with the dropped arrivals they show how far behind
-    /// the server was.
+    /// Requests that were in flight when the last request was sent. Together with the dropped arrivals, they show how
+    /// far the server had fallen behind.
     pub const UNANSWERED: &str = "unanswered";
-    /// Requests without an answer after half of the phase's duration; 0 for phases without a duration. If [`UNANSWERED`] is
-    /// much higher, the server could not keep up.
+    /// Requests that were in flight after half of the phase's duration; 0 for phases without a duration. If
+    /// [`IN_FLIGHT_AT_END`] is much higher, the server could not keep up.
     pub const UNANSWERED_HALFWAY: &str = "unanswered_halfway";
-    /// Requests without an answer at the end of the wait for the last answers.
+    /// Requests that were still in flight at the end of the drain period.
     pub const GIVEN_UP: &str = "given_up";
 }
 
@@ -123,12 +123,12 @@ pub mod counter {
 #[derive(Clone, Debug)]
 pub struct Interval {
     pub phase: String,
-    /// Number of the interval in its phase, from 0.
+    /// Zero-based index of the interval in its phase.
     pub index: u32,
     pub start: SystemTime,
     /// The measured length; the last interval of a phase is shorter than the others.
     pub length: Duration,
-    /// Only series with at least one request, answer or event in the interval.
+    /// Only the series with at least one request, response or watch event in the interval.
     pub series: Vec<Series>,
     pub counters: Counters,
     /// Requests that were in flight at the end of the interval.
@@ -141,56 +141,58 @@ pub enum Ended {
     Completed,
     /// The phase was stopped from outside.
     Interrupted,
-    /// There was no connection to the server for the longest time allowed, which is given here.
+    /// The server was unreachable for the maximum outage duration, which is the value of this variant.
     Away(Duration),
-    /// The source of the requests failed.
+    /// The request source failed.
     Failed(SourceError),
 }
 
-/// How busy a shard was.
+/// A shard's CPU usage and delays, the input of the self-check.
 #[derive(Clone, Debug)]
 pub struct ShardReport {
-    /// Number of the shard, from 0.
+    /// Zero-based index of the shard.
     pub shard: u32,
     /// CPU time of the shard's thread during the phase, user and system time together.
     pub cpu: Duration,
-    /// How long the shard sent requests. If most answers came after the last request was sent, the time until the last answer.
+    /// How long the shard sent requests. If most responses arrived after the last send, this extends to the last
+    /// response.
     pub sending: Duration,
     /// CPU time of the shard's thread during `sending`.
     pub sending_cpu: Duration,
-    /// How long the shard's thread was ready to run during `sending`, but had no core; zero if the kernel does not report that.
+    /// How long the shard's thread was runnable but waiting for a CPU during `sending`; zero if the kernel does not
+    /// report it.
     pub sending_without_core: Duration,
-    /// Longest time that a request waited after it was due because all clients were busy.
+    /// Maximum time that a request waited past its scheduled time because all clients were busy.
     pub longest_wait: Duration,
-    /// The engine's own delay of each request in nanoseconds: from the moment when the request was due and a client free, until
-    /// the request was sent. In a closed loop, from the receipt of the client's last answer.
+    /// The engine's own delay of each request in nanoseconds: from when the request was scheduled and a client was
+    /// idle, until the request was sent. In a closed loop, it starts at the receipt of the client's previous response.
     pub send_lag: TimeHistogram,
     pub streams: StreamUsage,
 }
 
-/// How the server's limit of concurrent HTTP/2 streams per connection delayed requests.
+/// How the server's limit on concurrent HTTP/2 streams per connection delayed requests.
 #[derive(Clone, Debug, Default)]
 pub struct StreamUsage {
-    /// The total wait of each request that found no free stream, in nanoseconds.
+    /// The total wait of each request that found no available stream, in nanoseconds.
     pub waits: TimeHistogram,
-    /// The longest service time, including those of failed requests.
+    /// The maximum service time, including failed requests.
     pub max_service_time: Duration,
     /// True if held watches alone occupied all streams of a connection at some time.
     pub is_exhausted_by_watches: bool,
 }
 
-/// Data of single exchanges, stored as columns: all of them with [`crate::plan::EngineConfig::raw`], only the failed ones with
-/// [`crate::plan::EngineConfig::failures`].
+/// Raw samples, stored as columns: every exchange with [`crate::config::EngineConfig::raw`], or only the failed
+/// exchanges with [`crate::config::EngineConfig::failures`].
 #[derive(Clone, Debug, Default)]
 pub struct Samples {
     /// Index into [`PhaseResult::series`].
     pub series: Vec<u32>,
     pub intended: Vec<SystemTime>,
-    /// Time from the intended send to the last byte.
+    /// Time from the scheduled send to the last byte.
     pub response_ns: Vec<u64>,
     /// Time from the actual send to the last byte.
     pub service_ns: Vec<u64>,
-    /// 0 = success, otherwise 1 + the index of the failure in `failures`.
+    /// 0 for a success, otherwise 1 + the index of the failure in `failures`.
     pub failure: Vec<u32>,
     pub failures: Vec<FailedExchange>,
 }
@@ -210,18 +212,18 @@ pub struct FailedExchange {
 pub struct PhaseResult {
     pub name: String,
     pub start: SystemTime,
-    /// How long requests were sent, without the wait for the last answers.
+    /// How long requests were sent, excluding the drain period.
     pub length: Duration,
     /// In the order of the templates; templates of the same name share a series.
     pub series: Vec<Series>,
     pub counters: Counters,
     pub shards: Vec<ShardReport>,
-    /// Data of single exchanges, if it was asked for.
+    /// Raw samples, if enabled.
     pub raw: Option<Samples>,
     /// Nanoseconds from the send of each write to each watch that received its change, if the phase both writes and watches a
     /// resource.
     pub watch_delivery: TimeHistogram,
-    /// True if the source provided the arrival times, so that the pace of the plan was not used.
+    /// True if the source provided the arrival times, so that the configured pacing was not used.
     pub is_replay: bool,
     pub ended: Ended,
 }

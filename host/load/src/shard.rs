@@ -1,8 +1,9 @@
-//! One thread with its runtime, its connections, a source of requests, and the clients that send them.
+//! A shard: one thread with its own runtime, connection pool, rate limiter, request source and clients.
 //!
-//! Shards share nothing. The engine sends commands between phases; during a phase a shard delivers a recorder per interval, and
-//! a report at the end. All tasks call [`phase::Phase`], which never waits: connections call it when data has arrived, and
-//! [`run`] when an arrival or an alarm is due, an interval is over or the phase is stopped.
+//! Shards share nothing. The engine sends commands between phases. During a phase, a shard delivers one recorder per
+//! interval, and a report at the end. All tasks call into [`phase::Phase`], which never blocks: connections call it
+//! when data arrives, and [`run`] calls it when an arrival is released, a client timer fires, an interval ends or the
+//! phase is stopped.
 
 mod alarms;
 mod credentials;

@@ -1,4 +1,4 @@
-//! Ends a run from outside, for example by Ctrl-C.
+//! A signal that stops a run from outside, for example on Ctrl-C.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ pub(crate) enum StopState {
     Aborted,
 }
 
-/// Ends a phase from any thread. Clones share one state, which can only become more urgent.
+/// Stops a phase from any thread. Clones share one state, which can only escalate.
 #[derive(Clone, Debug)]
 pub struct Stop {
     state: Arc<watch::Sender<StopState>>,
@@ -32,39 +32,39 @@ impl Stop {
         }
     }
 
-    /// Ends a phase early. The wait for the last answers is as long as at the planned end.
+    /// Ends a phase early, with the same drain period as at the planned end.
     pub fn end(&self) {
         self.raise(StopState::Ended);
     }
 
-    /// Ends a phase soon: the wait for the last answers takes a few seconds at most.
+    /// Ends a phase with a drain period of at most a few seconds.
     pub fn stop(&self) {
         self.raise(StopState::Stopped);
     }
 
-    /// Ends a phase at once, and cancels the requests in flight.
+    /// Ends a phase immediately, and cancels the in-flight requests.
     pub fn abort(&self) {
         self.raise(StopState::Aborted);
     }
 
-    /// True if [`Stop::end`], [`Stop::stop`] or [`Stop::abort`] was called.
+    /// True if [`StopSignal::end`], [`StopSignal::stop`] or [`StopSignal::abort`] was called.
     #[must_use]
     pub fn is_stopped(&self) -> bool {
         *self.state.borrow() != StopState::Running
     }
 
-    /// True if [`Stop::abort`] was called.
+    /// True if [`StopSignal::abort`] was called.
     #[must_use]
     pub fn is_aborted(&self) -> bool {
         *self.state.borrow() == StopState::Aborted
     }
 
-    /// Waits for [`Stop::end`], [`Stop::stop`] or [`Stop::abort`].
+    /// Waits for [`StopSignal::end`], [`StopSignal::stop`] or [`StopSignal::abort`].
     pub async fn stopped(&self) {
         self.at_least(StopState::Ended).await;
     }
 
-    /// Waits for [`Stop::abort`].
+    /// Waits for [`StopSignal::abort`].
     pub async fn aborted(&self) {
         self.at_least(StopState::Aborted).await;
     }

@@ -1,7 +1,7 @@
-//! Decides which commands may be run: known programs, against the server of the current task, without options that access
-//! files or other hosts.
+//! Command allow list: permits only known programs, only against the server of the current task, and without options
+//! that access files or other hosts.
 //!
-//! Only options for measuring are allowed, and none that versions of a program interpret differently.
+//! Only measurement options are allowed. Options whose meaning differs between versions of a program are denied.
 
 use std::net::{IpAddr, SocketAddr};
 
@@ -27,8 +27,8 @@ pub struct AllowList {
 }
 
 impl AllowList {
-    /// Allows additional programs. Names from [`PROGRAMS`] are rejected, because the arguments of those programs must still
-    /// be checked.
+    /// Creates an allow list with additional programs. Names from [`ALLOWED_PROGRAMS`] are rejected, because the
+    /// arguments of those programs must still be checked.
     pub fn with(further: Vec<String>) -> Result<Self, ToolError> {
         for program in &further {
             bare(program)?;
@@ -53,7 +53,7 @@ impl AllowList {
             "netserver" => {
                 let line = read(program, &NETSERVER, args)?;
                 no_words(program, &line)?;
-                // Without -D, netserver runs in another process group, and could not be ended.
+                // Without -D, netserver moves to another process group, where it could not be terminated.
                 needs(program, line.has(&["D"]), "-D")
             }
             "netperf" => Err(refused("netperf is no server")),
@@ -63,7 +63,7 @@ impl AllowList {
         }
     }
 
-    /// Checks the command of a client. It may only contact `server`, which is an IP address or a DNS name.
+    /// Checks a client command. It may only contact `server`, which is an IP address or a DNS name.
     pub fn check_client(&self, command: &Command, server: &str) -> Result<(), ToolError> {
         let (program, args) = (command.program.as_str(), command.arguments.as_slice());
         if !is_host(server) {
@@ -119,7 +119,8 @@ fn bare(program: &str) -> Result<(), ToolError> {
     Ok(())
 }
 
-/// Checks the environment. Most variables are rejected: some, such as LD_PRELOAD, can make a program load any code.
+/// Checks the environment. Only `LC_ALL=C` is allowed: variables such as `LD_PRELOAD` can make a program load arbitrary
+/// code.
 fn environment(command: &Command) -> Result<(), ToolError> {
     let other =
         |(name, value): &&(String, String)| (name.as_str(), value.as_str()) != ("LC_ALL", "C");
@@ -132,7 +133,7 @@ fn environment(command: &Command) -> Result<(), ToolError> {
     }
 }
 
-/// True for an IP address or a DNS name, which is safe to use as an argument.
+/// Returns whether `text` is an IP address or a DNS name, and thus safe to use as an argument.
 pub(crate) fn is_host(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
@@ -165,7 +166,7 @@ fn needs(program: &str, has: bool, option: &str) -> Result<(), ToolError> {
     Err(refused(format!("{program} is not run without {option}")))
 }
 
-/// Checks that the server is the only host. If there are two hosts, some programs use the last, others both.
+/// Checks that the server is the only host. Given two hosts, some programs use the last and others use both.
 fn one_host(program: &str, hosts: &[&str], server: &str) -> Result<(), ToolError> {
     match hosts {
         [host] if *host == server => Ok(()),
@@ -202,7 +203,7 @@ fn netperf(args: &[String], server: &str) -> Result<(), ToolError> {
     }
     let line = read(program, &NETPERF_TEST, test.get(1..).unwrap_or_default())?;
     no_words(program, &line)?;
-    // netperf reads these options as a list of names, or as the name of a file. Only lists are allowed.
+    // netperf accepts either a list of output selectors or a file name for these options. Only lists are allowed.
     let is_list = |list: &&str| {
         list.bytes()
             .all(|byte| byte.is_ascii_alphanumeric() || b"_,".contains(&byte))
@@ -224,7 +225,7 @@ fn fortio_server(args: &[String]) -> Result<(), ToolError> {
     let (subcommand, args) = subcommand(args, &["server", "tcp-echo"])?;
     let line = read(program, &FORTIO_SERVER, args)?;
     no_words(program, &line)?;
-    // fortio's web pages and REST interface would let anyone send requests from here to any host.
+    // fortio's web UI and REST API would let anyone send requests from this worker to any host.
     if subcommand == "server" {
         needs(program, line.of(&["ui-path"]) == [""], "-ui-path \"\"")?;
     }

@@ -1,5 +1,6 @@
-//! Runs a tool as a process: in its own process group, with only `PATH` and `LC_ALL=C` in its environment, without input,
-//! and with limited, separate output streams. Whatever ends the process, all its children are ended too.
+//! Runs a tool as a child process: in its own process group, with only `PATH` and `LC_ALL=C` in its environment,
+//! without stdin, and with stdout and stderr captured separately up to a size limit. However the process ends, its
+//! children are killed too.
 
 use std::{
     future::Future,
@@ -28,12 +29,12 @@ mod orphan;
 
 /// Time between SIGTERM and SIGKILL.
 pub(crate) const GRACE: Duration = Duration::from_secs(2);
-/// How long to wait for the end of the output after the process group is dead. Only a process that left the group can still
-/// keep the output open.
+/// How long to wait for EOF on the output after the process group is dead. Only a process that left the group can still
+/// hold the pipe open.
 const LAST_WORDS: Duration = Duration::from_millis(500);
-/// Most bytes kept of each output stream of a client.
+/// Maximum number of bytes captured from each output stream of a client.
 pub(crate) const CLIENT_BYTES: usize = 16 << 20;
-/// Most bytes kept of each output stream of a server. Only the beginning is needed.
+/// Maximum number of bytes captured from each output stream of a server. Only the start of the output is needed.
 pub(crate) const SERVER_BYTES: usize = 64 << 10;
 
 #[derive(Debug)]
@@ -48,11 +49,11 @@ pub(crate) struct Process {
 #[derive(Debug, Default)]
 pub(crate) struct Ended {
     pub(crate) exit_code: Option<i32>,
-    /// The signal that ended the process, such as `SIGTERM`; empty when none did.
+    /// The signal that terminated the process, such as `SIGTERM`; empty if there was none.
     pub(crate) signal: String,
-    /// True if the process exited, or was ended by a signal that we did not send.
+    /// Whether the process exited, or was terminated by a signal that the worker did not send.
     pub(crate) by_itself: bool,
-    /// True if the process was ended at its time limit.
+    /// Whether the process was terminated because it timed out.
     pub(crate) timed_out: bool,
     pub(crate) clipped: bool,
     pub(crate) stdout: Vec<u8>,
@@ -61,7 +62,7 @@ pub(crate) struct Ended {
 }
 
 impl Process {
-    /// Starts a command. It must have been checked by the allow list.
+    /// Spawns a command, which must already have passed the allow list.
     pub(crate) fn start(command: &Command, keep_bytes: usize) -> Result<Self, ToolError> {
         let mut builder = std::process::Command::new(&command.program);
         builder
@@ -97,24 +98,24 @@ impl Process {
         })
     }
 
-    /// Standard output so far, which can also be waited for.
+    /// Returns a receiver for the stdout captured so far, which can also wait for more output.
     pub(crate) fn stdout(&self) -> watch::Receiver<Arc<Captured>> {
         self.stdout.kept.clone()
     }
 
-    /// Waits until the process has exited by itself. May be cancelled and called again.
+    /// Waits until the process exits on its own. Cancel safe.
     pub(crate) async fn exited(&mut self) {
         // This fails only if there is no process to wait for.
         let _ = self.child.wait().await;
     }
 
-    /// True if the process has exited. This asks the system, which knows it before [`Self::exited`] returns.
+    /// Returns whether the process has exited. This queries the OS, which knows before [`Self::exited`] returns.
     pub(crate) fn has_exited(&mut self) -> bool {
         matches!(self.child.try_wait(), Ok(Some(_)))
     }
 
-    /// Waits until the process ends. At its time limit, or when `stop` is ready, the process gets a SIGTERM, and after
-    /// [`GRACE`] a SIGKILL.
+    /// Waits until the process ends. On timeout, or when `stop` completes, sends SIGTERM, and SIGKILL after
+    /// [`GRACE_PERIOD`].
     pub(crate) async fn finish(
         mut self,
         limit: Option<Duration>,
@@ -151,12 +152,12 @@ impl Process {
             }
         };
         let elapsed = self.started.elapsed();
-        // Kill its children, which could otherwise keep running, or keep the output open.
+        // Kill its children, which could otherwise keep running or hold the output pipes open.
         self.group.signal(Signal::SIGKILL);
         let (stdout, stderr) = tokio::join!(self.stdout.end(), self.stderr.end());
         let (exit_code, signal) = describe(status);
-        // Another signal may have killed the process just before ours. Its connections close before the system reports its
-        // end, which can lead to an order to stop a process that is already dying.
+        // An external signal may have killed the process just before ours. Its connections close before the OS reports
+        // the exit, so the orchestrator may order a stop for a process that is already dying.
         let by_itself =
             has_exited || !signal.is_empty() && sent.iter().all(|own| own.as_str() != signal);
         Ended {
@@ -173,8 +174,8 @@ impl Process {
 }
 
 impl Ended {
-    /// Describes how the process ended, with the last two lines of its output: many programs write the reason first, and
-    /// then that they exit.
+    /// Describes how the process ended, with the last two lines of its output: many programs print the cause first and
+    /// a generic exit message after it.
     pub(crate) fn sentence(&self) -> String {
         let how = match (&*self.signal, self.exit_code) {
             ("", Some(code)) => format!("it exited with {code}"),
@@ -243,7 +244,7 @@ impl Drop for Group {
     }
 }
 
-/// The part of an output stream that was kept.
+/// The captured part of an output stream.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Captured {
     pub(crate) bytes: Vec<u8>,
@@ -278,7 +279,7 @@ impl Stream {
     }
 }
 
-/// Reads a stream to its end, so that the process is never blocked by a full pipe, and keeps the beginning.
+/// Reads a stream to EOF, so that the process never blocks on a full pipe, and captures the first `max_bytes`.
 async fn read(
     mut source: impl AsyncRead + Unpin,
     keep_bytes: usize,

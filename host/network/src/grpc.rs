@@ -1,5 +1,5 @@
-//! The orchestrator's gRPC service. It turns messages from all workers into events, which are handled one by one in a
-//! single place.
+//! The orchestrator's gRPC service. It turns the messages of all workers into events, which a single loop handles in
+//! order.
 
 use std::{
     sync::atomic::{AtomicU64, Ordering},
@@ -18,9 +18,9 @@ use crate::{
     schedule::WorkerInfo,
 };
 
-/// Time limit for a new worker to register.
+/// How long a new worker has to send its registration.
 const REGISTRATION: Duration = Duration::from_secs(10);
-/// Most orders queued for a slow worker. Only a few are ever needed.
+/// Maximum number of orders queued for a slow worker. Only a few are ever needed.
 const ORDERS: usize = 16;
 
 /// Sends orders to a worker. The worker's stream ends when this is dropped.
@@ -40,7 +40,7 @@ pub(crate) enum Event {
     },
 }
 
-/// A worker that wants to join.
+/// A worker's request to join the run.
 #[derive(Debug)]
 pub(crate) struct Joining {
     pub(crate) connection: u64,
@@ -64,7 +64,7 @@ impl Service {
     }
 }
 
-/// Reports that a worker has left. This happens on drop, so that no way of ending a stream is missed.
+/// Reports a worker's disconnection when dropped, so that it is reported however the stream ends.
 struct Leaving {
     connection: u64,
     events: mpsc::UnboundedSender<Event>,
@@ -72,7 +72,7 @@ struct Leaving {
 
 impl Drop for Leaving {
     fn drop(&mut self) {
-        // Sending fails only after the end of the run.
+        // Sending fails only after the run has ended.
         let _ = self.events.send(Event::Left {
             connection: self.connection,
         });
@@ -114,7 +114,7 @@ impl Orchestrator for Service {
             .map_err(|_| over())?;
         answered.await.map_err(|_| over())??;
         tokio::spawn(async move {
-            // An error means that the worker is gone, just like the end of the stream.
+            // An error means that the worker has disconnected, just like the end of the stream.
             while let Ok(Some(report)) = reports.message().await {
                 let Some(report) = report.report else {
                     continue;

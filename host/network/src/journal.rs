@@ -1,5 +1,5 @@
-//! The journal of a run. It records each state of each task as a line of JSON, before the next task begins. An orchestrator
-//! that is restarted with the same directory continues the run.
+//! The journal of a run. Every task state change is written as a line of JSON before the next task starts. An
+//! orchestrator that is restarted with the same directory resumes the run.
 
 use std::{
     fs::{File, OpenOptions, create_dir_all},
@@ -16,7 +16,7 @@ use crate::{
     task::{TaskKey, TaskRecord, TaskState},
 };
 
-/// Name of the journal in the run's directory.
+/// File name of the journal in the run's directory.
 pub const JOURNAL: &str = "journal.jsonl";
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -24,10 +24,10 @@ pub const JOURNAL: &str = "journal.jsonl";
 enum Line {
     /// The first line, which describes what is measured.
     Run(RunIdentity),
-    /// The total time starts, or continues after a crash.
+    /// The clock for the run's deadline starts, or resumes after a crash.
     Begun {
         unix_ms: u64,
-        /// The part of the total time that was already used.
+        /// Time already counted against the deadline.
         #[serde(default)]
         spent_ms: u64,
     },
@@ -39,11 +39,11 @@ enum Line {
         unix_ms: u64,
     },
     Ended(Box<TaskRecord>),
-    /// The orchestrator ended normally, so the total time starts again if the run is continued.
+    /// The orchestrator exited cleanly, so the deadline clock restarts from zero if the run is resumed.
     Paused {},
 }
 
-/// Describes a run. Two runs are the same if these values are equal.
+/// Identifies a run. Two runs are the same if these values are equal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct RunIdentity {
     pub(crate) benchmark: String,
@@ -78,11 +78,11 @@ impl RunIdentity {
 pub(crate) struct Journal {
     path: PathBuf,
     file: File,
-    /// The workers of the run; none until they are known.
+    /// The workers of the run; `None` until they have registered.
     pub(crate) workers: Option<Vec<WorkerInfo>>,
-    /// Tasks that ended before a restart of the orchestrator.
+    /// Tasks that ended before the orchestrator was restarted.
     pub(crate) ended: Vec<TaskRecord>,
-    /// Start of the total time. After a crash, it is set as if the orchestrator had never stopped.
+    /// Start of the deadline clock. After a crash it is shifted so that the orchestrator's downtime does not count.
     pub(crate) begun_unix_ms: u64,
 }
 
@@ -104,7 +104,7 @@ fn locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
     })?;
     let mut text = Vec::new();
     file.read_to_end(&mut text).map_err(failed)?;
-    // The last line may be incomplete, if the orchestrator was killed while it wrote the line.
+    // The last line may be incomplete if the orchestrator was killed while writing it.
     let last = text.iter().rposition(|byte| *byte == b'\n');
     text.truncate(last.map_or(0, |last| last + 1));
     file.set_len(text.len() as u64).map_err(failed)?;
@@ -114,13 +114,13 @@ fn locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
 
 impl Drop for Journal {
     fn drop(&mut self) {
-        // Unlock the file explicitly: a child process that is just being forked also holds it, and would keep the lock.
+        // Unlock explicitly: a child process that is being forked shares the descriptor and would keep the lock.
         let _ = self.file.unlock();
     }
 }
 
 impl Journal {
-    /// Opens the journal in a directory, or creates it. Only one process at a time can do this.
+    /// Opens or creates the journal in a directory. Only one process at a time can have it open.
     pub(crate) fn open(
         directory: &Path,
         identity: &RunIdentity,
@@ -137,7 +137,7 @@ impl Journal {
             begun_unix_ms: now_unix_ms,
         };
         let mut found = None;
-        // The total time used before the last start, and the time of that start, both in milliseconds.
+        // The time spent before the last start, and the timestamp of that start, both in milliseconds.
         let mut begun = None;
         let mut last_unix_ms = 0;
         for (number, line) in text
@@ -172,8 +172,8 @@ impl Journal {
             Some(found) if found == *identity => {}
             Some(found) => return Err(NetworkError::file(&path, found.difference(identity))),
         }
-        // If the workers were not known yet, there is nothing to continue. Time after the last line does not count, because
-        // the orchestrator may not have been running.
+        // If the workers had not been recorded yet, there is nothing to resume. Time after the last line does not
+        // count, because the orchestrator may not have been running.
         let spent_ms = begun
             .filter(|_| journal.workers.is_some())
             .map_or(0, |(before_ms, unix_ms)| {
@@ -187,7 +187,7 @@ impl Journal {
         Ok(journal)
     }
 
-    /// Records that the orchestrator ends normally.
+    /// Records a clean exit of the orchestrator.
     pub(crate) fn pause(&mut self) -> Result<(), NetworkError> {
         self.write(&Line::Paused {})
     }

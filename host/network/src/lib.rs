@@ -1,10 +1,10 @@
-//! Network benchmarks between workers: the native half. Tools such as iperf3 are described by plugins; here their
-//! commands are started, bounded, paired and recorded.
+//! Native side of the network benchmarks. Plugins describe tools such as iperf3; this crate pairs workers, runs the
+//! tools' commands with time and output limits, and records the results.
 //!
-//! An [`orchestrator`] waits for workers, pairs them, and hands out one task after another over gRPC with mutual TLS.
-//! A [`worker`] runs what its [`AllowList`] lets through. [`local`] is both on one machine. Tasks end in one of four
-//! states ([`TaskState`]); whatever happens to tools, workers or the orchestrator, the run comes to its end, and what
-//! was measured is on disk.
+//! The [`orchestrator`] waits for workers, pairs them, and assigns tasks one at a time over gRPC with mutual TLS. A
+//! [`worker`] runs only the commands that its [`AllowList`] permits. [`local`] runs both on one machine. Each task ends
+//! in one of four states ([`TaskState`]). The run always terminates and completed measurements are on disk, even if a
+//! tool, a worker or the orchestrator fails.
 
 mod allow;
 mod command;

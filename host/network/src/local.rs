@@ -1,9 +1,9 @@
-//! Runs orchestrator and workers on one machine, without a cluster. This process is the orchestrator, and starts the
-//! workers as processes.
+//! Runs the orchestrator and the workers on one machine, without a cluster. This process is the orchestrator, and
+//! spawns the workers as child processes.
 //!
-//! Each worker has its own loopback address, if the system has more than one. Tools use fixed ports, and their servers
-//! listen on all addresses. So a server is started for each task and ended after it, as the orchestrator always does when
-//! workers share a network namespace.
+//! Each worker has its own loopback address if the system has more than one. Tools use fixed ports and their servers
+//! listen on all addresses, so a server is started for each task and stopped after it, as the orchestrator always does
+//! when workers share a network namespace.
 
 use std::{
     future::Future,
@@ -33,13 +33,13 @@ use crate::{
     tls::RunCertificates,
 };
 
-/// Path over IPv4, which is measured by default.
+/// The IPv4 loopback path, which is measured by default.
 pub const LOOPBACK: &str = "loopback";
-/// Path over IPv6, where all workers share one address.
+/// The IPv6 loopback path, on which all workers share one address.
 pub const LOOPBACK6: &str = "loopback6";
-/// Time limit for workers to end after the run.
+/// How long to wait for a worker to exit after the run.
 const FAREWELL: Duration = Duration::from_secs(5);
-/// Pause between two checks of the worker processes.
+/// Interval between checks of the worker processes.
 const POLL: Duration = Duration::from_millis(100);
 /// Only two workers are busy at a time, so more than this would be useless on one machine.
 const MOST_WORKERS: usize = 100;
@@ -52,8 +52,8 @@ pub struct WorkerLaunch {
     pub certificates: RunCertificates,
 }
 
-/// Starts `options.workers` workers and runs all tasks between them. `worker_command` makes the command for each worker.
-/// `listen` and `certificates` in the options are set here.
+/// Starts `options.workers` workers and runs all tasks between them. `worker_command` builds the command for each
+/// worker. This function overwrites `listen` and `certificates` in the options.
 ///
 /// The worker processes must not reconnect when they lose the orchestrator ([`crate::worker::WorkerOptions::rejoin`]).
 pub async fn run(
@@ -97,15 +97,15 @@ pub async fn run(
     let mut running = pin!(opened.run(stop));
     let result = tokio::select! {
         result = &mut running => result,
-        // Once the first task has begun, the run itself handles lost workers. A worker that exits successfully was told to
-        // end, and the run is about to report why.
+        // Once the first task has started, the run itself handles lost workers. A worker that exits successfully
+        // received a shutdown order, and the run is about to report the reason.
         (name, status) = first_end(&mut started) => if began.load(Ordering::Acquire) || status.success() {
             running.await
         } else {
             Err(NetworkError::WorkerEnded { name, how: status.to_string() })
         },
     };
-    // If the certificates cannot be deleted, that is harmless, and no reason to discard the results.
+    // A failure to delete the certificates is harmless, and no reason to discard the results.
     if let Err(error) = folder.close() {
         warn!("certificates: {error}");
     }
@@ -127,7 +127,7 @@ pub async fn run(
             Some(Err(error)) => warn!(worker = name, "{error}"),
             None => {
                 warn!(worker = name, "does not end, so it is killed");
-                // The id of a process is not given to another one before its exit code has been read.
+                // A PID is not reused until the process has been reaped.
                 let _ = child.kill().await;
             }
         }
@@ -146,7 +146,7 @@ fn noting_the_first_task(inner: ToldProgress, began: Arc<AtomicBool>) -> ToldPro
     })
 }
 
-/// Waits until a worker process ends, and returns its name and status.
+/// Waits until any worker process exits, and returns its name and status.
 async fn first_end(workers: &mut [(String, Child)]) -> (String, ExitStatus) {
     loop {
         for (name, child) in workers.iter_mut() {
@@ -158,7 +158,7 @@ async fn first_end(workers: &mut [(String, Child)]) -> (String, ExitStatus) {
     }
 }
 
-/// The workers of a run on this machine, with the selected paths.
+/// Describes the workers of a local run, with addresses for the selected paths.
 pub fn workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
     if count > MOST_WORKERS {
         return Err(NetworkError::Options(format!(
@@ -227,8 +227,8 @@ fn address(number: usize, path: &str) -> Address {
     }
 }
 
-/// Address of a worker. The first has `127.0.0.2`, because other programs often use `127.0.0.1`. macOS has only that one,
-/// so all workers share it there.
+/// Returns the loopback address of a worker. The first has `127.0.0.2`, because other programs often use `127.0.0.1`.
+/// macOS has only `127.0.0.1`, so all workers share it there.
 fn loopback(number: usize) -> Ipv4Addr {
     let last = u8::try_from(number).unwrap_or(u8::MAX).saturating_add(1);
     let own = Ipv4Addr::new(127, 0, 0, last);
@@ -240,8 +240,8 @@ fn loopback(number: usize) -> Ipv4Addr {
 
 fn start(mut command: std::process::Command, name: &str) -> Result<(String, Child), NetworkError> {
     command.stdin(Stdio::null());
-    // Put the worker into its own process group, so that Ctrl-C reaches only the orchestrator, which then ends the workers
-    // properly.
+    // Put the worker in its own process group, so that Ctrl-C reaches only the orchestrator, which then shuts the
+    // workers down cleanly.
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let child = tokio::process::Command::from(command)
         .kill_on_drop(true)

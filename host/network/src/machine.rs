@@ -1,13 +1,13 @@
 //! Identifies this machine and its network.
 
-/// Empty if the machine has no name.
+/// Returns the host name, or an empty string if there is none.
 pub fn hostname() -> String {
     nix::unistd::gethostname()
         .map(|name| name.to_string_lossy().into_owned())
         .unwrap_or_default()
 }
 
-/// The same for processes that share ports; empty if that is unknown.
+/// Returns an ID that is equal for processes that share ports; empty if unknown.
 #[cfg(target_os = "linux")]
 pub fn network_namespace() -> String {
     let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id");
@@ -18,7 +18,7 @@ pub fn network_namespace() -> String {
     }
 }
 
-/// Other systems than Linux have only one network per machine, so the name of the machine identifies it.
+/// Systems other than Linux have only one network per machine, so the host name identifies it.
 #[cfg(not(target_os = "linux"))]
 pub fn network_namespace() -> String {
     hostname()

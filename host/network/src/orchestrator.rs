@@ -1,7 +1,7 @@
-//! The orchestrator waits for workers, runs one task after another, and stores the results.
+//! The orchestrator waits for workers, runs the tasks sequentially, and stores the results.
 //!
-//! There is never more than one task at a time, because two pairs that measure at the same time would disturb each other.
-//! So the code here is sequential, and each wait has a limit.
+//! Only one task runs at a time, because concurrent measurements would interfere with each other. The code is therefore
+//! sequential, and every wait has a timeout.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -48,9 +48,9 @@ mod turn;
 pub use options::{Abort, OrchestratorOptions, Progress, Variant, never};
 use options::{Waiting, check, plans};
 
-/// Most connections waiting to be accepted; the same number as with tokio's `bind`.
+/// Maximum number of connections waiting to be accepted; the same as in tokio's `bind`.
 const BACKLOG: u32 = 1024;
-/// Time limit for workers to end after the run.
+/// How long to wait for the workers to disconnect after the run.
 const FAREWELL: Duration = Duration::from_secs(5);
 
 /// An orchestrator that listens for workers.
@@ -89,7 +89,7 @@ impl Orchestrator {
         self.address
     }
 
-    /// Opens the journal; the next step is [`Opened::run`].
+    /// Opens the journal; the next step is [`PreparedRun::run`].
     pub async fn open(self, variants: Vec<Variant>) -> Result<Opened, NetworkError> {
         let Self {
             options, listener, ..
@@ -116,11 +116,10 @@ impl Orchestrator {
         })
     }
 
-    /// Waits for workers, runs all tasks one after another, and writes [`RESULTS`].
+    /// Waits for workers, runs all tasks sequentially, and writes [`RESULTS_FILE`].
     ///
-    /// Tasks that already ended according to the journal are not repeated. An error of a single task is stored in its
-    /// record. If a resumed run misses workers, this is also only recorded in their tasks, because there are results to
-    /// keep.
+    /// Tasks that the journal records as ended are not repeated. A task's error is stored in its record. Workers
+    /// missing from a resumed run are also only recorded in their tasks, so that the existing results are preserved.
     pub async fn run(
         self,
         variants: Vec<Variant>,
@@ -130,8 +129,8 @@ impl Orchestrator {
     }
 }
 
-/// Listens on an address. `[::]` accepts IPv4 and IPv6, whatever the machine's default is, and only IPv4 if IPv6 is turned
-/// off.
+/// Listens on an address. `[::]` is dual-stack regardless of the system default, and falls back to IPv4 if IPv6 is
+/// disabled.
 async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     if address.ip() != IpAddr::V6(Ipv6Addr::UNSPECIFIED) {
         return TcpListener::bind(address).await;
@@ -139,7 +138,7 @@ async fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let of_both = || {
         let socket = TcpSocket::new_v6()?;
         setsockopt(&socket, Ipv6V6Only, &false)?;
-        // As tokio's `bind` does: otherwise the port could be blocked by old connections of an earlier orchestrator.
+        // As in tokio's `bind`: otherwise lingering connections of a previous orchestrator could block the port.
         socket.set_reuseaddr(true)?;
         socket.bind(address)?;
         socket.listen(BACKLOG)
@@ -165,12 +164,12 @@ pub struct Opened {
 }
 
 impl Opened {
-    /// True if this continues an interrupted run.
+    /// Returns whether this resumes an interrupted run.
     pub fn is_resumed(&self) -> bool {
         self.journal.workers.is_some()
     }
 
-    /// True if all tasks ended in an earlier run, so that no worker is needed.
+    /// Returns whether all tasks ended in an earlier run, so that no worker is needed.
     pub fn is_complete(&self) -> bool {
         is_complete(&self.identity, &self.journal)
     }
@@ -207,7 +206,7 @@ impl Opened {
             interrupted: HashSet::new(),
         };
         let result = run.complete().await;
-        // Without this entry in the journal, a resumed run only has less time, so ignore the error.
+        // Not fatal: without this journal entry, a resumed run merely has less time until its deadline.
         if let Err(error) = run.journal.pause() {
             warn!("{error}");
         }
@@ -232,7 +231,7 @@ fn all_tasks(identity: &RunIdentity, workers: &[WorkerInfo]) -> Vec<TaskKey> {
     )
 }
 
-/// The running gRPC server. It is stopped when this is dropped.
+/// Stops the gRPC server when dropped.
 struct Serving(JoinHandle<()>);
 
 impl Drop for Serving {
@@ -278,16 +277,16 @@ struct Run {
     events: mpsc::UnboundedReceiver<Event>,
     stop: Pin<Box<dyn Future<Output = ()> + Send>>,
     abort: Waiting,
-    /// If true, all waits return at once.
+    /// Once set, all waits return immediately.
     is_aborted: bool,
     deadline: Instant,
     /// Why the run ended. Changed once, if the run ends early.
     end: RunEnd,
     records: Vec<TaskRecord>,
-    /// Tasks that were interrupted by the loss of a worker. Each is repeated once.
+    /// Tasks that were interrupted by the loss of a worker. Each is retried once.
     interrupted: HashSet<TaskKey>,
     total: usize,
-    /// Number of the current task, to recognise late reports of earlier ones.
+    /// Sequence number of the current task, used to recognise late reports of earlier tasks.
     number: u64,
 }
 
@@ -298,9 +297,8 @@ enum Wake {
         report: Report,
     },
     Roster,
-    /// The time limit was reached.
     Limit,
-    /// The run ends early; see [`Run::end`] for the reason.
+    /// The run is ending early; [`ActiveRun::end`] has the reason.
     CutShort,
 }
 
@@ -324,8 +322,8 @@ impl Run {
         Ok(run)
     }
 
-    /// Waits for enough workers, and fixes the list of workers. A resumed run keeps its list; tasks of workers that are
-    /// missing are cancelled later.
+    /// Waits for enough workers, then freezes the list of workers. A resumed run keeps its list; the tasks of missing
+    /// workers are cancelled later.
     async fn assemble(&mut self) -> Result<Vec<WorkerInfo>, NetworkError> {
         let resumed = self.journal.workers.clone();
         if let Some(workers) = &resumed {
@@ -385,7 +383,7 @@ impl Run {
         }
     }
 
-    /// Runs tasks in order. Tasks of a missing worker come last, because it may come back.
+    /// Runs the tasks in order. Tasks of a disconnected worker are postponed, because it may reconnect.
     async fn work_off(&mut self, waiting: Vec<TaskKey>) -> Result<(), NetworkError> {
         let mut postponed = Vec::new();
         for key in waiting {
@@ -415,7 +413,7 @@ impl Run {
             };
             let mut record = TaskRecord::pending(key);
             record.end(TaskState::Cancelled, Some(error));
-            // Do not record this in the journal, so that the task can be done if the run is started again.
+            // Not written to the journal, so that the task still runs if the run is resumed.
             self.record(record);
         }
         Ok(())
@@ -447,7 +445,7 @@ impl Run {
         }
     }
 
-    /// Waits for the next event until `until`. Workers that join or leave are handled here.
+    /// Waits for the next event, at most until `until`. Handles workers that join or disconnect.
     async fn wake(&mut self, until: Instant) -> Wake {
         if self.is_aborted {
             return Wake::Limit;
@@ -485,7 +483,7 @@ impl Run {
                 }
                 Wake::Roster
             }
-            // The gRPC service has stopped, and all workers are gone, so only the time limit can end this wait.
+            // The gRPC service has stopped and all workers are gone, so only the timeout can end this wait.
             None => {
                 sleep_until(until.min(self.deadline)).await;
                 Wake::Limit
@@ -493,7 +491,7 @@ impl Run {
         }
     }
 
-    /// Tells all workers that the run is over, and waits for them to end.
+    /// Sends a shutdown order to all workers, and waits for them to disconnect.
     async fn farewell(&mut self) {
         for worker in self.roster.workers() {
             self.roster
@@ -505,7 +503,7 @@ impl Run {
                     Some(Event::Left { connection }) => {
                         self.roster.left(connection);
                     }
-                    // A late worker is not answered: its stream is closed, so it knows that the run is over.
+                    // A late worker gets no reply: its stream is closed, which signals that the run has ended.
                     Some(Event::Joining(_) | Event::Report { .. }) => {}
                     None => return,
                 }

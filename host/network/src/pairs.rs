@@ -11,7 +11,7 @@ use crate::schedule::WorkerInfo;
 #[serde(rename_all = "kebab-case")]
 pub enum Placement {
     SameNode,
-    /// On different nodes. As a choice, this includes all zones.
+    /// On different nodes. In a selection, this matches nodes in any zone.
     OtherNode,
     /// On different nodes in the same zone.
     SameZone,
@@ -28,7 +28,8 @@ impl Placement {
         Self::OtherZone,
     ];
 
-    /// The placement of a pair. None if a node is unknown; [`Placement::OtherNode`] if only a zone is unknown.
+    /// Returns the placement of a pair: `None` if a node is unknown, [`Placement::OtherNode`] if only a zone is
+    /// unknown.
     pub fn of(client: &WorkerInfo, server: &WorkerInfo) -> Option<Self> {
         if client.hostname.is_empty() || server.hostname.is_empty() {
             return None;
@@ -44,12 +45,12 @@ impl Placement {
         })
     }
 
-    /// True if a choice by the user includes this placement.
+    /// Returns whether the placement that the user selected includes this placement.
     pub fn is_in(self, choice: Self) -> bool {
         choice == self || choice == Self::OtherNode && self != Self::SameNode
     }
 
-    /// The placement in labels of results, such as `same_node`.
+    /// The label value in results, such as `same_node`.
     pub fn label(self) -> &'static str {
         match self {
             Self::SameNode => "same_node",
@@ -59,7 +60,7 @@ impl Placement {
         }
     }
 
-    /// The placement in flags and files, such as `same-node`.
+    /// The name in flags and files, such as `same-node`.
     pub fn word(self) -> &'static str {
         match self {
             Self::SameNode => "same-node",
@@ -89,7 +90,7 @@ impl fmt::Display for Placement {
     }
 }
 
-/// The pairs and paths to measure. An empty list does not restrict anything.
+/// The pairs and paths to measure. An empty list matches everything.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Selection {
@@ -113,7 +114,7 @@ pub struct Selection {
 }
 
 impl Selection {
-    /// True if a pair is measured on at least one path. A worker never measures with itself.
+    /// Returns whether the pair is selected. A worker is never paired with itself.
     pub fn admits(&self, client: &WorkerInfo, server: &WorkerInfo) -> bool {
         let listed = |list: &[String], name: &String| list.is_empty() || list.contains(name);
         client.name != server.name
@@ -126,8 +127,8 @@ impl Selection {
                     .is_some_and(|one| self.placements.iter().any(|choice| one.is_in(*choice))))
     }
 
-    /// The paths on which a pair is measured: those that both workers have, in the server's order. A worker in its node's
-    /// network has no path through the pod network, so it only measures with other workers of that kind.
+    /// Returns the paths on which a pair is measured: the selected paths that both workers have, in the server's order.
+    /// A worker on the host network has no pod network path, so it is only measured against other host network workers.
     pub fn paths<'a>(
         &'a self,
         client: &'a WorkerInfo,
@@ -141,8 +142,8 @@ impl Selection {
             .filter(|path| self.paths.is_empty() || self.paths.iter().any(|chosen| chosen == path))
     }
 
-    /// Explains why there is nothing to measure with these workers, or why something that was asked for by name is missing.
-    /// None if all is well.
+    /// Returns an error message if the selection names an unknown path, node or worker, or leaves nothing to measure
+    /// with these workers.
     pub fn problem(&self, workers: &[WorkerInfo]) -> Option<String> {
         let names = |of: fn(&WorkerInfo) -> &String| workers.iter().map(of).collect::<Vec<_>>();
         let nodes = names(|worker| &worker.hostname);
@@ -241,7 +242,7 @@ fn unknown(what: &str, asked: &[String], known: &[&String]) -> Option<String> {
 }
 
 impl fmt::Display for Selection {
-    /// All choices in one line.
+    /// Formats the selection on one line.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let placements: Vec<String> = self.placements.iter().map(ToString::to_string).collect();
         let mut words = Vec::new();

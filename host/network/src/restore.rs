@@ -1,4 +1,4 @@
-//! Restores a run from its results file, so that this file alone is enough to judge, show and export the run.
+//! Restores a run from its results file, so that the file alone is enough to evaluate, display and export the run.
 
 use std::collections::HashMap;
 
@@ -10,8 +10,8 @@ use crate::{
 };
 
 impl ResultsFile {
-    /// True if another program wrote the file. It then lacks kperf-host's additional fields, and its outputs must still be
-    /// parsed.
+    /// Returns whether another program wrote the file. Such a file lacks kperf-host's extension fields, and its outputs
+    /// must still be parsed.
     pub fn is_foreign(&self) -> bool {
         self.end.is_none()
             && self.results.iter().all(|result| {
@@ -19,8 +19,8 @@ impl ResultsFile {
             })
     }
 
-    /// Converts the file to a run. Without kperf-host's additional fields, the workers are taken from the tasks, the path
-    /// is empty, and tasks of the same two workers count as samples, in their order.
+    /// Converts the file to a run. Without kperf-host's extension fields, the workers are derived from the tasks, the
+    /// path is empty, and tasks with the same two workers count as consecutive samples.
     pub fn run(&self) -> NetworkRun {
         let mut workers = self.workers.clone();
         for result in &self.results {

@@ -1,5 +1,5 @@
-//! The results file. It has the usual fields of network performance suites and, marked as additions, further fields of
-//! kperf-host. Files without the additions can be read too.
+//! The results file. It has the usual fields of network performance suites, plus kperf-host's own fields, marked as
+//! extensions. Files without the extensions can be read too.
 
 use std::{
     fs::{self, File},
@@ -19,29 +19,29 @@ use crate::{
     tool::{Output, Reading, ToolError},
 };
 
-/// Name of the results file in the run's directory.
+/// File name of the results in the run's directory.
 pub const RESULTS: &str = "results.json";
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct ResultsFile {
     /// One result per task, in the order in which the tasks ended.
     pub results: Vec<TaskResult>,
-    /// Addition: name of the benchmark.
+    /// Extension: name of the benchmark.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub benchmark: Option<String>,
-    /// Addition: name of the reading to show in tables.
+    /// Extension: name of the reading to show in tables.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub main_metric: String,
-    /// Addition: the workers of the run.
+    /// Extension: the workers of the run.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub workers: Vec<WorkerInfo>,
-    /// Addition: names of workers that were lost and did not come back.
+    /// Extension: names of workers that disconnected and did not reconnect.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub lost: Vec<String>,
-    /// Addition: why the run ended.
+    /// Extension: why the run ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<RunEnd>,
-    /// Addition: mean and 95 % confidence interval of the samples.
+    /// Extension: mean and 95 % confidence interval of the samples.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub summaries: Vec<Summary>,
 }
@@ -54,57 +54,57 @@ pub struct TaskResult {
     pub task: Task,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stderr: Option<String>,
-    /// Addition: exit code of the client.
+    /// Extension: exit code of the client.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
-    /// Addition: signal that ended the client.
+    /// Extension: signal that terminated the client.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub signal: String,
-    /// Addition: true if a part of the output was discarded.
+    /// Extension: whether the output was truncated.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub clipped: bool,
-    /// Addition: when the task was assigned, milliseconds since 1970.
+    /// Extension: when the task was assigned, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub started_unix_ms: Option<u64>,
-    /// Addition: when the task ended, milliseconds since 1970.
+    /// Extension: when the task ended, in Unix milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_unix_ms: Option<u64>,
-    /// Addition: time limit of the client, milliseconds.
+    /// Extension: timeout of the client, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub limit_ms: Option<u64>,
-    /// Addition: how long the client ran, nanoseconds.
+    /// Extension: how long the client ran, in nanoseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub elapsed_ns: Option<u64>,
-    /// Addition: the network path, such as `pod` or `service`.
+    /// Extension: the network path, such as `pod` or `service`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub path: String,
-    /// Addition: the name or address that the client used for the server.
+    /// Extension: the name or address that the client used for the server.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub server_host: String,
-    /// Addition: true if both workers run on the same node.
+    /// Extension: whether both workers run on the same node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub same_node: Option<bool>,
-    /// Addition: where the two workers run relative to each other; see [`Placement`].
+    /// Extension: where the two workers run relative to each other; see [`Placement`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<Placement>,
-    /// Addition: name of the tool's set of parameters.
+    /// Extension: name of the tool's parameter set.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub variant: String,
-    /// Addition: number of the sample, counted from 1.
+    /// Extension: number of the sample, counted from 1.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sample: Option<u32>,
-    /// Addition: how the server ended, if that happened during the task.
+    /// Extension: the server's exit status, if it exited during the task.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub server_ended: String,
-    /// Addition: the measured values.
+    /// Extension: the measured values.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub readings: Vec<Reading>,
-    /// Addition: why nothing was measured.
+    /// Extension: why nothing was measured.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ToolError>,
 }
 
-/// A task, as the orchestrator gave it to the workers.
+/// A task as the orchestrator assigned it to the workers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Task {
     pub command: String,
@@ -120,17 +120,17 @@ pub struct Task {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskOptions {
-    /// Time limit of the client in seconds, rounded up.
+    /// Timeout of the client in seconds, rounded up.
     pub timeout_seconds: u64,
 }
 
-/// One of the two workers of a task.
+/// The client or the server worker of a task.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
     pub worker: String,
     pub ip: String,
     pub vm: Vm,
-    /// True if the worker was free when the file was written. Lost workers are not.
+    /// Whether the worker was idle when the file was written. False for lost workers.
     pub idle: bool,
 }
 
@@ -162,7 +162,7 @@ impl ResultsFile {
         }
     }
 
-    /// Reads a results file, with or without the additions.
+    /// Reads a results file, with or without the extensions.
     pub fn read(path: &Path) -> Result<Self, NetworkError> {
         let text = file::read(path, Kind::NETWORK_RESULTS)
             .map_err(|error| NetworkError::file(path, error.problem))?;
@@ -177,7 +177,7 @@ impl ResultsFile {
         text
     }
 
-    /// Removes the outputs of tasks that have readings, as only the readings are needed to judge, show and export a run.
+    /// Removes the raw outputs of tasks that have readings: the readings suffice to evaluate, display and export a run.
     pub fn without_read_outputs(mut self) -> Self {
         for result in &mut self.results {
             if !result.readings.is_empty() {
@@ -189,12 +189,12 @@ impl ResultsFile {
         self
     }
 
-    /// Parses the text of a results file, with or without the additions.
+    /// Parses a results file, with or without the extensions.
     pub fn parse(text: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(text)
     }
 
-    /// Writes the file atomically: it never exists in part.
+    /// Writes the file atomically.
     pub fn write(&self, path: &Path) -> Result<(), NetworkError> {
         let failed = |error: std::io::Error| NetworkError::file(path, error);
         let text = self.to_bytes();
@@ -210,7 +210,7 @@ impl ResultsFile {
 }
 
 impl TaskResult {
-    /// The client's output in the form in which a tool parses it.
+    /// Returns the client's output as input for the tool's parser.
     pub fn tool_output(&self) -> Output {
         Output {
             arguments: self.task.args.clone(),

@@ -1,4 +1,4 @@
-//! Keeps track of the workers of a run: which are connected, and which are busy.
+//! Tracks the workers of a run: which are connected, and which are busy.
 
 use tonic::Status;
 use tracing::{info, warn};
@@ -12,9 +12,9 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct Roster {
     benchmark: String,
-    /// True while new workers may join.
+    /// Whether new workers may still join.
     open: bool,
-    /// Most workers that may join.
+    /// Maximum number of workers that may join.
     expected: usize,
     members: Vec<Member>,
 }
@@ -49,12 +49,12 @@ impl Roster {
             .collect();
     }
 
-    /// From now on, only known workers may join again.
+    /// Closes registration: from now on, only known workers may reconnect.
     pub(crate) fn close(&mut self) {
         self.open = false;
     }
 
-    /// Removes workers that left before the run began.
+    /// Removes workers that disconnected before the run started.
     pub(crate) fn forget_absent(&mut self) {
         self.members.retain(|member| member.connection.is_some());
     }
@@ -85,7 +85,8 @@ impl Roster {
         names
     }
 
-    /// Admits a worker, or rejects it with a reason. It replaces a worker with the same name, unless that one is busy.
+    /// Admits a worker, or rejects it with a reason. The worker replaces an existing worker of the same name, unless
+    /// the existing worker is busy.
     pub(crate) fn join(&mut self, joining: Joining) {
         let name = joining.info.name.clone();
         let result = self.admit(&joining.info);
@@ -98,7 +99,7 @@ impl Roster {
                     benchmark: self.benchmark.clone(),
                 })),
             };
-            // This cannot fail: the channel is new, so there is room.
+            // This cannot fail: the channel is new, so it has capacity.
             let _ = joining.orders.try_send(Ok(welcome));
             let connection = Some((joining.connection, joining.orders));
             match self.members.iter_mut().find(|m| m.info.name == name) {
@@ -113,7 +114,7 @@ impl Roster {
                 }),
             }
         }
-        // If the worker has already left, this fails, and the end of its stream is reported separately.
+        // This fails if the worker has already disconnected, which is reported separately.
         let _ = joining.answer.send(result);
     }
 
@@ -134,7 +135,7 @@ impl Roster {
                 "registration is closed, and {} does not belong to this run",
                 info.name
             ))),
-            // Only connected workers count here, as others left before the run began.
+            // Only connected workers count here: the others disconnected before the run started.
             None if self.connected() >= self.expected => Err(Status::failed_precondition(format!(
                 "there are {} workers already",
                 self.expected
@@ -143,7 +144,8 @@ impl Roster {
         }
     }
 
-    /// Records the end of a connection. Returns the name of the worker, unless it already has a newer connection.
+    /// Records that a connection has closed. Returns the worker's name, unless the worker already has a newer
+    /// connection.
     pub(crate) fn left(&mut self, connection: u64) -> Option<String> {
         let member = self
             .members
@@ -153,7 +155,7 @@ impl Roster {
         Some(member.info.name.clone())
     }
 
-    /// Closes the connection of a worker that does not answer.
+    /// Closes the connection of an unresponsive worker.
     pub(crate) fn expel(&mut self, name: &str) {
         if let Some(member) = self.members.iter_mut().find(|m| m.info.name == name) {
             warn!(worker = name, "does not answer, its connection is closed");
@@ -169,12 +171,12 @@ impl Roster {
         Some(&self.member(name)?.info)
     }
 
-    /// Number of the worker's connection; none if it is not connected.
+    /// Returns the ID of the worker's connection, or `None` if it is not connected.
     pub(crate) fn connection(&self, name: &str) -> Option<u64> {
         self.member(name)?.connection.as_ref().map(|(id, _)| *id)
     }
 
-    /// Marks both workers of a pair as busy. If one of them already is, returns false and changes nothing.
+    /// Marks both workers of a pair as busy. If any worker is already busy, returns false and changes nothing.
     pub(crate) fn occupy(&mut self, client: &str, server: &str) -> bool {
         if self.members.iter().any(|member| member.busy) {
             return false;
@@ -192,7 +194,7 @@ impl Roster {
         }
     }
 
-    /// True if two workers share their ports.
+    /// Returns whether any two workers share a network namespace, and thus their ports.
     pub(crate) fn share_ports(&self) -> bool {
         let mut namespaces: Vec<_> = self
             .members

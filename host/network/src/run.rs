@@ -17,9 +17,9 @@ pub struct NetworkRun {
     /// Name of the reading to show in tables; empty if unknown.
     pub main_metric: String,
     pub workers: Vec<WorkerInfo>,
-    /// Names of the workers that were lost and did not come back.
+    /// Names of the workers that disconnected and did not reconnect.
     pub lost: Vec<String>,
-    /// All tasks, in the order in which they ended. Tasks that never began are cancelled and come last.
+    /// All tasks, in the order in which they ended. Tasks that never started are cancelled and come last.
     pub tasks: Vec<TaskRecord>,
     pub end: RunEnd,
 }
@@ -29,7 +29,7 @@ pub struct NetworkRun {
 pub enum RunEnd {
     /// All tasks were run.
     Complete,
-    /// The limit for the total time was reached.
+    /// The run exceeded its deadline.
     Deadline,
     Stopped,
 }
@@ -57,7 +57,7 @@ impl NetworkRun {
         self.workers.iter().find(|worker| worker.name == name)
     }
 
-    /// Where the two workers of a pair run, relative to each other; none if a node is unknown.
+    /// Returns where the two workers of a pair run, relative to each other; `None` if a node is unknown.
     pub fn placement(&self, client: &str, server: &str) -> Option<Placement> {
         Placement::of(self.worker(client)?, self.worker(server)?)
     }
@@ -66,7 +66,7 @@ impl NetworkRun {
         self.tasks.iter().filter(|task| task.state == state).count()
     }
 
-    /// Mean and 95 % confidence interval of each metric, for each pair, path and variant. In the order of their first
+    /// Returns the mean and 95 % confidence interval of each metric, per pair, path and variant, in order of first
     /// occurrence.
     pub fn summaries(&self) -> Vec<Summary> {
         let mut order = Vec::new();

@@ -1,5 +1,5 @@
-//! Lists the tasks of a run in their order. The orchestrator runs them one after another, so that pairs do not disturb each
-//! other.
+//! Lists the tasks of a run in execution order. The orchestrator runs them sequentially, so that pairs do not interfere
+//! with each other.
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -16,7 +16,7 @@ pub struct WorkerInfo {
     pub hostname: String,
     /// Zone of the node; empty if unknown.
     pub zone: String,
-    /// The same for workers that share ports; empty if unknown.
+    /// Equal for workers that share ports; empty if unknown.
     pub network_namespace: String,
 }
 
@@ -39,11 +39,11 @@ impl WorkerInfo {
     }
 }
 
-/// Lists the tasks for all selected pairs: for each path that both workers have, and for each variant, `samples` times.
+/// Lists the tasks for all selected pairs: `samples` tasks for each variant and each path that both workers have.
 ///
-/// All pairs get their first sample before any pair gets its second. So a run that ends early has measured all pairs
-/// equally, and slow changes over time do not look like differences between pairs. For the same reason, the paths of a pair
-/// follow each other.
+/// Samples are interleaved: all pairs get their first sample before any pair gets its second. A run that ends early has
+/// thus measured all pairs equally, and drift over time does not look like a difference between pairs. For the same
+/// reason, the paths of a pair are measured consecutively.
 pub fn tasks(
     workers: &[WorkerInfo],
     selection: &Selection,
@@ -72,11 +72,11 @@ pub fn tasks(
     tasks
 }
 
-/// A combination of parameters, as pairs of name and value.
+/// A combination of parameters, as name-value pairs.
 pub type Combination = Vec<(String, Value)>;
 
-/// All combinations of the given parameter values, such as 1 and 4 streams with message sizes of 64 and 1024. The last
-/// parameter changes fastest. Without parameters, there is a single empty combination.
+/// Returns the Cartesian product of the parameter values, such as 1 and 4 streams with message sizes of 64 and 1024.
+/// The last parameter varies fastest. Without parameters, there is a single empty combination.
 pub fn matrix(axes: &[(String, Vec<Value>)]) -> Vec<Combination> {
     let mut combinations = vec![Vec::new()];
     for (name, values) in axes {

@@ -1,4 +1,4 @@
-//! Starts and stops the server of a tool on a worker, and finds out when it is ready.
+//! Starts and stops a tool's server on a worker, and detects when the server is ready.
 
 use std::{future::Future, time::Duration};
 
@@ -13,19 +13,19 @@ use crate::{
     tool::{Command, ToolError},
 };
 
-/// Pause between two attempts to connect to a port.
+/// Interval between attempts to connect to a port.
 const POLL: Duration = Duration::from_millis(20);
-/// Time limit of one attempt to connect.
+/// Timeout of one connection attempt.
 const CONNECT: Duration = Duration::from_secs(1);
 
-/// How to find out that a server is ready.
+/// How to detect that a server is ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Ready {
     /// Ready as soon as it has started.
     AtOnce,
     /// Ready when a TCP connection to this port succeeds.
     Connect(u16),
-    /// Ready when its standard output has a line with this text.
+    /// Ready when its stdout contains this text.
     Line(String),
 }
 
@@ -53,11 +53,11 @@ pub(crate) struct Start {
     pub(crate) ready: Ready,
     /// Address of the worker.
     pub(crate) host: String,
-    /// Time limit for the server to become ready.
+    /// Timeout for the server to become ready.
     pub(crate) limit: Duration,
 }
 
-/// Starts a server and waits until it is ready. `stop` ends the wait and the server.
+/// Starts a server and waits until it is ready. `stop` cancels the wait and terminates the server.
 pub(crate) async fn start(
     start: &Start,
     stop: &mut oneshot::Receiver<()>,
@@ -107,8 +107,8 @@ fn readiness(process: &Process, start: &Start) -> impl Future<Output = ()> + use
                     .await
                     .is_ok();
                 if !found {
-                    // The output is closed, so the line can no longer come. Wait until the server exits or the time limit
-                    // is reached.
+                    // Stdout is closed, so the line can no longer appear. Wait until the server exits or the timeout
+                    // expires.
                     std::future::pending::<()>().await;
                 }
             }

@@ -1,4 +1,4 @@
-//! A task: one run of a client between two workers, and its states.
+//! Tasks and their states. A task is one client run between two workers.
 
 use std::fmt;
 
@@ -6,22 +6,22 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::tool::{Reading, ToolError};
 
-/// State of a task. The numbers are those in results files.
+/// State of a task. The discriminants are the values stored in results files.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum TaskState {
     #[default]
     Unspecified = 0,
-    /// The task waits for its turn.
+    /// The task is waiting to run.
     Pending = 1,
     /// Both workers are reserved for the task.
     Assigned = 2,
     Running = 3,
-    /// The client exited with 0.
+    /// The client exited with code 0.
     Done = 4,
     /// The client exited with another code, or the client or its server could not be started.
     Failed = 5,
-    /// The client was ended at its time limit.
+    /// The client was terminated because it timed out.
     TimedOut = 6,
     /// The run ended before the task, or a worker was lost.
     Cancelled = 7,
@@ -52,7 +52,7 @@ impl TaskState {
         i64::from(self as u8)
     }
 
-    /// True if the task has ended.
+    /// Returns whether the task has ended.
     pub fn is_final(self) -> bool {
         self >= Self::Done
     }
@@ -103,7 +103,7 @@ pub struct TaskKey {
     pub server: String,
     /// The network path, such as `pod`, `service` or `loopback`.
     pub path: String,
-    /// Name of the tool's set of parameters; empty if there is only one.
+    /// Name of the tool's parameter set; empty if there is only one.
     pub variant: String,
     /// Number of the sample, counted from 1.
     pub sample: u32,
@@ -134,23 +134,23 @@ pub struct TaskRecord {
     pub server_host: String,
     pub program: String,
     pub arguments: Vec<String>,
-    /// The client's time limit, milliseconds.
+    /// The client's timeout, in milliseconds.
     pub limit_ms: u64,
-    /// When the workers were reserved, in milliseconds since 1970 by the orchestrator's clock.
+    /// When the workers were reserved, in Unix milliseconds on the orchestrator's clock.
     pub started_unix_ms: Option<u64>,
-    /// When the task ended, by the same clock.
+    /// When the task ended, on the same clock.
     pub ended_unix_ms: Option<u64>,
-    /// How long the client ran, in nanoseconds by the worker's monotonic clock.
+    /// How long the client ran, in nanoseconds on the worker's monotonic clock.
     pub elapsed_ns: Option<u64>,
-    /// The client's exit code; none if it did not exit by itself.
+    /// The client's exit code; `None` if it did not exit on its own.
     pub exit_code: Option<i32>,
-    /// The signal that ended the client; empty when none did.
+    /// The signal that terminated the client; empty if there was none.
     pub signal: String,
-    /// True if a part of the output was discarded.
+    /// Whether the output was truncated.
     pub clipped: bool,
     pub stdout: String,
     pub stderr: String,
-    /// How the server ended, if that happened during the task.
+    /// The server's exit status, if it exited during the task.
     pub server_ended: String,
     pub readings: Vec<Reading>,
     /// Why nothing was measured.
@@ -158,7 +158,7 @@ pub struct TaskRecord {
 }
 
 impl TaskRecord {
-    /// The record of a task that has not begun.
+    /// Creates the record of a task that has not started.
     pub fn pending(key: TaskKey) -> Self {
         Self {
             key,

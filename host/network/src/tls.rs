@@ -1,9 +1,9 @@
-//! Creates certificates for a single run: a certificate authority, a certificate for the orchestrator, and one that all
+//! Creates the certificates for a single run: a CA, a certificate for the orchestrator, and a certificate that all
 //! workers share. Both sides reject peers without a certificate of the same run.
 //!
-//! The authority signs only these two certificates, and only one of them is valid for a server. So the orchestrator's
-//! certificate can have a fixed name. Workers check that name, whatever address they use: a DNS name in the cluster, an IP
-//! address or a forwarded port.
+//! The CA signs only these two certificates, and only one of them is valid for a server, so the orchestrator's
+//! certificate can have a fixed name. Workers verify that name whatever address they use: a DNS name in the cluster, an
+//! IP address or a forwarded port.
 
 use std::{
     fs,
@@ -27,14 +27,14 @@ const SERVER_NAME: &str = "orchestrator.kperf-host";
 const WORKER: &str = "worker";
 
 /// A directory with the certificates of a run: `ca.pem`, `orchestrator.pem`, `orchestrator.key`, `worker.pem`,
-/// `worker.key`. A worker needs `ca.pem` and the two files of workers.
+/// `worker.key`. A worker needs `ca.pem`, `worker.pem` and `worker.key`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RunCertificates {
     directory: PathBuf,
 }
 
 impl RunCertificates {
-    /// Creates the certificates of a run. The authority's key is discarded, so no further certificate can be signed.
+    /// Creates the certificates of a run. The CA's key is discarded, so no further certificate can be signed.
     pub fn create(directory: &Path) -> Result<Self, NetworkError> {
         let failed = |reason: String| NetworkError::Certificates {
             path: directory.to_owned(),
@@ -124,7 +124,7 @@ fn make() -> Result<Vec<(String, String)>, rcgen::Error> {
 }
 
 fn write_owner_only(path: &Path, text: &str) -> std::io::Result<()> {
-    // Delete an old file first: it would keep its permissions, while a new one gets the right ones.
+    // Delete an existing file first: it would keep its old permissions, whereas a new file gets mode 0600.
     match fs::remove_file(path) {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => return Err(error),
         _ => {}

@@ -4,9 +4,9 @@
 //! TOLERANCE = PATH [METRIC] within NUMBER% of PATH
 //! ```
 //!
-//! For each pair and each set of parameters, the mean of the first path may be worse than that of the second by this
-//! percentage. Better results always pass. For rates and bandwidths more is better; for times, counts and ratios less is
-//! better.
+//! For each pair and each parameter set, the mean of the first path may be worse than the mean of the second by this
+//! percentage. Better results always pass. Higher is better for rates and bandwidths; lower is better for durations,
+//! counts and ratios.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -24,9 +24,9 @@ use crate::{run::NetworkRun, task::TaskRecord};
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Tolerance {
-    /// The path to judge.
+    /// The path to evaluate.
     pub path: String,
-    /// The metric to compare; none = the tool's main metric.
+    /// The metric to compare; `None` selects the tool's main metric.
     pub metric: Option<String>,
     /// How much worse the path may be, relative to the reference: 0.1 is 10 %.
     pub ratio: f64,
@@ -34,7 +34,7 @@ pub struct Tolerance {
     pub reference: String,
 }
 
-/// A tolerance that cannot be read.
+/// An error parsing a tolerance.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{text}`: {reason}; write PATH [METRIC] within N% of PATH, for example `pod within 10% of host`"
@@ -113,16 +113,17 @@ impl fmt::Display for Tolerance {
     }
 }
 
-/// The result of a tolerance for one pair and one set of parameters.
+/// The result of evaluating a tolerance for one pair and one parameter set.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Check {
     pub tolerance: String,
-    /// The client's worker; its node if the two paths have different workers. Empty if nothing was measured.
+    /// The client worker, or its node if the two paths use different workers. Empty if nothing was measured.
     pub client: String,
-    /// The server's worker or node, in the same way.
+    /// The server worker or its node, likewise.
     pub server: String,
     pub variant: String,
-    /// Limit for the ratio of the two paths: for 10 %, at least 0.9 if more is better, and at most 1.1 if less is better.
+    /// Threshold for the ratio of the two paths: for 10 %, at least 0.9 if higher is better, and at most 1.1 if lower
+    /// is better.
     pub limit: f64,
     pub outcome: Outcome,
 }
@@ -131,14 +132,14 @@ pub struct Check {
 pub enum Outcome {
     /// Both paths were measured.
     Compared {
-        /// Mean of the judged path.
+        /// Mean of the evaluated path.
         mean: f64,
         /// Mean of the reference path.
         reference: f64,
         unit: String,
-        /// The judged path's mean minus the limit, in the same unit, with a confidence interval.
+        /// The evaluated path's mean minus the threshold, in the same unit, with a confidence interval.
         difference: Difference,
-        /// True if the judged path is within the tolerance.
+        /// Whether the evaluated path is within the tolerance.
         passed: bool,
     },
     /// At least one of the paths was not measured.
@@ -146,12 +147,12 @@ pub enum Outcome {
 }
 
 impl Check {
-    /// True if the path is within the tolerance. Paths that were not measured do not pass.
+    /// Returns whether the path is within the tolerance. A path that was not measured fails.
     pub fn passed(&self) -> bool {
         matches!(self.outcome, Outcome::Compared { passed: true, .. })
     }
 
-    /// Ratio of the judged path's mean to the reference.
+    /// Returns the ratio of the evaluated path's mean to the reference mean.
     pub fn measured(&self) -> Option<f64> {
         match &self.outcome {
             Outcome::Compared {
@@ -162,10 +163,10 @@ impl Check {
     }
 }
 
-/// Client, server, and name of the tool's parameters.
+/// Client, server and variant name.
 type Place<'a> = (&'a str, &'a str, &'a str);
 
-/// The tasks of one network path, by client, server and parameters.
+/// The tasks of one network path, by client, server and variant.
 type Places<'a> = BTreeMap<Place<'a>, Vec<&'a TaskRecord>>;
 
 /// The values of a metric in several tasks.
@@ -175,8 +176,8 @@ struct Samples<'a> {
 }
 
 impl Tolerance {
-    /// Judges each pair that was measured on at least one of the two paths. If no worker has both paths, workers are
-    /// matched by their node: one in the node's network is compared with one in a pod on the same node.
+    /// Evaluates each pair that was measured on at least one of the two paths. If no pair of workers has both paths,
+    /// workers are matched by node: a host network worker is compared with a pod network worker on the same node.
     pub fn judge(&self, run: &NetworkRun) -> Vec<Check> {
         let workers = [&self.path, &self.reference].map(|path| places(run, path, by_worker));
         let [judged, reference] = &workers;
@@ -221,7 +222,7 @@ impl Tolerance {
             }
         };
         let more = more_is_better(judged.unit);
-        // With 100 % or more, every result would pass without a real check.
+        // With a tolerance of 100 % or more, every result would pass.
         if more && self.ratio >= 1.0 {
             let reason = format!(
                 "of {metric} more is better, so it cannot be worse by 100 % or more; choose less"
@@ -232,7 +233,7 @@ impl Tolerance {
         let means = estimate(&judged.values).zip(estimate(&reference.values));
         let apart = difference(&judged.values, &reference.values, limit);
         let (Some((mean, of_reference)), Some(apart)) = (means, apart) else {
-            // This cannot happen, as there are samples.
+            // Unreachable: both paths have samples.
             return self.not_measured(run, place, "there are no samples".to_owned());
         };
         let passed = if more {
@@ -307,7 +308,7 @@ fn by_worker<'a>(_: &'a NetworkRun, task: &'a TaskRecord) -> (&'a str, &'a str) 
     (&task.key.client, &task.key.server)
 }
 
-/// Finds the nodes of a task's workers. If a node is unknown, the worker's name is used.
+/// Returns the nodes of a task's workers. If a node is unknown, the worker's name is used instead.
 fn by_node<'a>(run: &'a NetworkRun, task: &'a TaskRecord) -> (&'a str, &'a str) {
     let node = |name: &'a String| {
         run.worker(name)
@@ -318,7 +319,7 @@ fn by_node<'a>(run: &'a NetworkRun, task: &'a TaskRecord) -> (&'a str, &'a str) 
     (node(&task.key.client), node(&task.key.server))
 }
 
-/// The values of a metric, or the reason why there are none.
+/// Returns the values of a metric, or the reason why there are none.
 fn samples<'a>(
     tasks: Option<&Vec<&'a TaskRecord>>,
     path: &str,

@@ -1,16 +1,16 @@
-//! The interface to a tool: commands to run, and readings from their output. It uses plain types, so that this crate does
-//! not depend on plugins and their runtime.
+//! The interface to a benchmark tool: the commands to run, and the readings parsed from their output. It uses plain
+//! types, so that this crate does not depend on plugins and their runtime.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
-/// A measuring program with its parameters.
+/// A benchmark program with its parameters.
 pub trait Tool: Send + Sync {
-    /// Commands and limits for a measurement. `server_host` is an IP address or a DNS name.
+    /// Returns the commands and timeouts for a measurement. `server_host` is an IP address or a DNS name.
     fn plan(&self, server_host: &str) -> Result<Plan, ToolError>;
 
-    /// Parses the output of a client that has ended.
+    /// Parses the output of a client that has exited.
     fn parse(&self, output: Output) -> Result<Vec<Reading>, ToolError>;
 }
 
@@ -39,15 +39,15 @@ pub struct Port {
 pub struct Plan {
     /// Command of the server, which runs until it is stopped.
     pub server: Command,
-    /// Command of the client, which ends by itself. Its output is parsed.
+    /// Command of the client, which exits on its own. Its output is parsed.
     pub client: Command,
     /// All ports that the server needs, for Services and firewalls.
     pub ports: Vec<Port>,
-    /// How to find out that the server is ready: `connect:PORT`, `line:TEXT`, or empty if it is ready at once.
+    /// How to detect that the server is ready: `connect:PORT`, `line:TEXT`, or empty if it is ready immediately.
     pub ready: String,
-    /// Shortest time limit for the client.
+    /// Minimum timeout for the client.
     pub min_time_limit_ms: u64,
-    /// True if the server can serve only one client at a time. The orchestrator never runs more.
+    /// Whether the server can serve only one client at a time. The orchestrator never runs more than one.
     pub one_client_at_a_time: bool,
     /// Why client and server must not be in a service mesh; empty if they may be.
     pub mesh_refused: String,
@@ -55,7 +55,7 @@ pub struct Plan {
     pub main_metric: String,
 }
 
-/// The output of a client, and how the client ended.
+/// The output and exit status of a client.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Output {
     pub arguments: Vec<String>,
@@ -63,13 +63,13 @@ pub struct Output {
     pub stdout: String,
     /// Standard error; bytes that are not UTF-8 are replaced.
     pub stderr: String,
-    /// None if the client did not exit by itself.
+    /// `None` if the client did not exit on its own.
     pub exit_code: Option<i32>,
-    /// The signal that ended the client, such as `SIGTERM`; empty if none did.
+    /// The signal that terminated the client, such as `SIGTERM`; empty if there was none.
     pub signal: String,
-    /// True if the client was ended at its time limit.
+    /// Whether the client was terminated because it timed out.
     pub timed_out: bool,
-    /// True if a part of the output was discarded.
+    /// Whether the output was truncated.
     pub clipped: bool,
 }
 
@@ -83,13 +83,13 @@ pub struct Reading {
     /// Such as `bits-per-second` or `seconds`.
     #[serde(deserialize_with = "unit")]
     pub unit: String,
-    /// Distinguish readings with the same name.
+    /// Labels that distinguish readings with the same name.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub labels: BTreeMap<String, String>,
 }
 
-/// Reads a unit. Results from before the first release have symbols instead of names; they are converted, because the unit
-/// decides if more is better.
+/// Deserialises a unit. Results from before the first release have symbols instead of names; they are converted,
+/// because the unit determines whether higher is better.
 fn unit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
     let unit = String::deserialize(deserializer)?;
     let name = match unit.as_str() {
@@ -102,10 +102,10 @@ fn unit<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> 
     Ok(name.to_owned())
 }
 
-/// Why there are no readings.
+/// The reason why a task has no readings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ToolError {
-    /// Kind of the error, one of a growing set. Tools return kinds such as `connection_refused` and `malformed`; this crate
+    /// The error class, from an open set. Tools return classes such as `connection_refused` and `malformed`; this crate
     /// adds `refused`, `not_installed`, `server_failed`, `worker_lost`, `cancelled`, `timed_out` and `plan`.
     pub class: String,
     pub message: String,

@@ -1,4 +1,4 @@
-//! Converts between this crate's types and those of the gRPC protocol.
+//! Conversions between this crate's types and the gRPC protocol's types.
 
 use crate::{
     allow::is_host,
@@ -8,10 +8,10 @@ use crate::{
     tool::{Command, ToolError},
 };
 
-/// Largest gRPC message: it must hold both output streams of a client and some additional data.
+/// Maximum size of a gRPC message: both output streams of a client, plus metadata.
 pub(crate) const MESSAGE_BYTES: usize = 2 * CLIENT_BYTES + (1 << 20);
 
-/// Largest length in bytes of each text in a registration.
+/// Maximum length of each string in a registration, in bytes.
 const WORD_BYTES: usize = 253;
 
 impl From<Command> for proto::Command {
@@ -113,7 +113,7 @@ impl TryFrom<proto::Registration> for WorkerInfo {
     }
 }
 
-/// Reports how a client ended.
+/// Builds the report for a client that has ended.
 pub(crate) fn client_ended(task: u64, ended: Ended) -> proto::ClientEnded {
     proto::ClientEnded {
         task,
@@ -129,7 +129,7 @@ pub(crate) fn client_ended(task: u64, ended: Ended) -> proto::ClientEnded {
     }
 }
 
-/// Reports that a client was not started.
+/// Builds the report for a client that could not be started.
 pub(crate) fn client_refused(task: u64, error: ToolError) -> proto::ClientEnded {
     proto::ClientEnded {
         task,
@@ -139,7 +139,7 @@ pub(crate) fn client_refused(task: u64, error: ToolError) -> proto::ClientEnded 
     }
 }
 
-/// The error in a report; none if `class` is empty.
+/// Returns the error in a report, or `None` if `class` is empty.
 pub(crate) fn error_of(class: &str, message: &str) -> Option<ToolError> {
     (!class.is_empty()).then(|| ToolError::new(class, message))
 }

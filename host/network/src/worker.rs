@@ -1,8 +1,8 @@
-//! A worker connects to the orchestrator of its run, and runs the commands that it receives, if its allow list permits
+//! A worker connects to the orchestrator of its run, and runs the commands that it receives if its allow list permits
 //! them.
 //!
-//! If the connection is lost, the worker ends all commands, so that they do not disturb the next task. Then it tries to
-//! connect again, because the orchestrator may be restarted.
+//! If the connection is lost, the worker stops all commands, so that they do not interfere with the next task. It then
+//! tries to reconnect, because the orchestrator may be restarted.
 
 use std::{
     future::Future,
@@ -39,13 +39,13 @@ use crate::{
     wire::{MESSAGE_BYTES, client_ended, client_refused},
 };
 
-/// Pause between two attempts to connect.
+/// Interval between connection attempts.
 const RETRY: Duration = Duration::from_millis(250);
-/// Time limit for one attempt to connect.
+/// Timeout of one connection attempt.
 const CONNECT: Duration = Duration::from_secs(10);
-/// Send a ping after this time without any data.
+/// Idle time after which a keepalive ping is sent.
 pub(crate) const KEEPALIVE: Duration = Duration::from_secs(5);
-/// Time limit for the answer to a ping. It is long, because benchmarks fill the network.
+/// Timeout for the response to a ping. It is long, because benchmarks saturate the network.
 pub(crate) const KEEPALIVE_ANSWER: Duration = Duration::from_secs(20);
 
 #[derive(Clone, Debug)]
@@ -53,19 +53,19 @@ pub struct WorkerOptions {
     /// Name or address of the orchestrator.
     pub host: String,
     pub port: u16,
-    /// Certificates of the run; none = no TLS, which only works if the orchestrator does not use TLS either.
+    /// Certificates of the run. `None` disables TLS, which only works if the orchestrator does not use TLS either.
     pub certificates: Option<RunCertificates>,
     pub info: WorkerInfo,
     pub allow: AllowList,
-    /// How long to search for an orchestrator, at the start and after each lost connection.
+    /// How long to keep trying to reach the orchestrator, at startup and after each lost connection.
     pub timeout: Duration,
-    /// Longest time that the worker runs.
+    /// Maximum run time of the worker.
     pub deadline: Duration,
-    /// True if the worker should reconnect after it lost the orchestrator.
+    /// Whether to reconnect after losing the orchestrator.
     pub rejoin: bool,
 }
 
-/// Runs the worker until the orchestrator reports the end of the run, or until `stop` is ready.
+/// Runs the worker until the orchestrator reports the end of the run, or until `stop` completes.
 pub async fn run(
     options: WorkerOptions,
     stop: impl Future<Output = ()> + Send,
@@ -81,7 +81,7 @@ pub async fn run(
 
 /// How the connection to an orchestrator ended.
 enum Stay {
-    /// The run is over.
+    /// The orchestrator ended the run.
     Over,
     /// The connection to the orchestrator was lost.
     Lost(String),
@@ -89,9 +89,9 @@ enum Stay {
 
 /// Why the worker could not join.
 enum NotJoined {
-    /// A temporary problem; try again.
+    /// A transient error; joining is retried.
     Yet(String),
-    /// A permanent problem.
+    /// A permanent error.
     Ever(String),
 }
 
@@ -176,7 +176,7 @@ async fn join(
         .max_encoding_message_size(MESSAGE_BYTES);
     let (reports, reports_out) = mpsc::channel(16);
     let registration = report::Report::Registration(options.info.clone().into());
-    // This cannot fail: the channel is new, so there is room.
+    // This cannot fail: the channel is new, so it has capacity.
     let _ = reports.try_send(Report {
         report: Some(registration),
     });
@@ -204,15 +204,15 @@ fn reason(status: &Status) -> String {
     }
 }
 
-/// True if one side rejected the other's certificate. The transport does not preserve the type of such errors, so look at
-/// the text.
+/// Returns whether one side rejected the other's certificate. The transport does not preserve the type of such errors,
+/// so the message is matched instead.
 fn is_about_certificates(reason: &str) -> bool {
     ["received fatal alert", "invalid peer certificate"]
         .iter()
         .any(|words| reason.contains(words))
 }
 
-/// A running server or client. It is ended at once when this is dropped.
+/// A running server or client, which is killed immediately when this is dropped.
 struct Job {
     stop: Option<oneshot::Sender<()>>,
     handle: JoinHandle<()>,
@@ -229,7 +229,7 @@ impl Job {
         }
     }
 
-    /// Tells the job to end, without waiting.
+    /// Signals the job to stop, without waiting.
     fn stop(&mut self) {
         if let Some(stop) = self.stop.take() {
             // This fails if the job has already ended.
@@ -237,7 +237,7 @@ impl Job {
         }
     }
 
-    /// Tells the job to end, and waits for that.
+    /// Signals the job to stop, and waits until it has finished.
     async fn end(mut self) {
         self.stop();
         let _ = (&mut self.handle).await;
@@ -250,20 +250,20 @@ impl Drop for Job {
     }
 }
 
-/// A server that is running or has ended.
+/// A server that is running or has exited.
 struct Server {
     job: Job,
     command: Command,
     is_ready: Arc<AtomicBool>,
-    /// Lets other tasks ask if the server's process is still running.
+    /// Sends liveness probes to the job, which replies only while the server's process is running.
     asking: mpsc::Sender<oneshot::Sender<()>>,
     /// Number of the last task that used the server.
     task: Arc<AtomicU64>,
 }
 
 impl Server {
-    /// True if the server can be used. The answer comes from the operating system, which knows of an exit earlier than the
-    /// task that waits for it.
+    /// Returns whether the server can be used. The job queries the OS, which knows of an exit earlier than the task
+    /// that awaits it.
     async fn is_there(&self) -> bool {
         let (answer, answered) = oneshot::channel();
         self.is_ready.load(Ordering::Acquire)
@@ -354,7 +354,7 @@ async fn stay(
 }
 
 async fn send(reports: &mpsc::Sender<Report>, report: report::Report) {
-    // Sending fails if the stream is closed, which `stay` also notices.
+    // Sending fails if the stream is closed, which `handle_orders` also detects.
     let _ = reports
         .send(Report {
             report: Some(report),
@@ -435,9 +435,9 @@ async fn start_server(
                 }
             }
         };
-        // From now on, `is_there` gets no answer, and returns false.
+        // From now on, `is_alive` gets no reply and returns false.
         drop(asked);
-        // Reading the last output takes a moment. Until then, the server must not count as ready.
+        // Draining the output takes some time, during which the server must not count as ready.
         if !is_told {
             ready_flag.store(false, Ordering::Release);
         }

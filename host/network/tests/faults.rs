@@ -1,4 +1,4 @@
-//! Tests faults: the task gets the right state, the run continues, and no process is left behind.
+//! Fault injection: each fault gives the task the right state, the run continues, and no process is leaked.
 #![allow(
     missing_docs,
     clippy::unwrap_used,
@@ -112,7 +112,7 @@ async fn a_server_that_does_not_start_and_one_that_is_never_ready() {
     scripts.server =
         "case $1 in 127.0.0.2) echo no port >&2; exit 9;; esac; exec sleep 1000".to_owned();
     let mut options = options(directory.path(), 2);
-    // Long enough to start a shell on a slow machine, because the test has to wait for this limit once.
+    // Long enough to start a shell on a slow machine, but no longer: the test waits for this timeout once.
     options.server_limit = Duration::from_secs(5);
     let (result, _) = run(options, scripts, |_| (), pending()).await;
     let result = result.unwrap();
@@ -145,8 +145,8 @@ async fn a_server_killed_in_the_middle() {
     }
 }
 
-/// A process outside the server's group keeps its output open, so the worker needs half a second to notice the server's
-/// end.
+/// A process outside the server's process group holds its output open, so the worker takes half a second to notice that
+/// the server has exited.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_that_has_just_ended_is_not_used_again() {
     let directory = tempfile::tempdir().unwrap();
@@ -187,7 +187,7 @@ async fn a_server_that_a_failed_client_left_busy_is_not_used_again() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_task_past_its_limit() {
     let directory = tempfile::tempdir().unwrap();
-    // Like some tools, this client writes a result and exits with 0 when it is ended.
+    // Like some tools, this client prints a result and exits with 0 when it is terminated.
     let mut scripts =
         Scripts::client("trap 'echo value=1; exit 0' TERM; while :; do sleep 0.05; done");
     scripts.limit_ms = 300;
@@ -199,7 +199,7 @@ async fn a_task_past_its_limit() {
     }
 }
 
-/// A run with workers as separate processes. `begins` is called at the start of each task.
+/// Runs with the workers as separate processes. `on_task_start` is called at the start of each task.
 async fn with_processes(
     mut options: OrchestratorOptions,
     scripts: Scripts,
@@ -240,7 +240,7 @@ async fn a_worker_killed_in_the_middle() {
     let directory = tempfile::tempdir().unwrap();
     let began = directory.path().join("began");
     let marker = "1000.375";
-    // The first task runs between worker-2 (client) and worker-1 (server). Its client never ends by itself.
+    // The first task runs between worker-2 (client) and worker-1 (server). Its client never exits on its own.
     let mut scripts = Scripts::client(&format!(
         "if [ -e {0} ]; then echo value=1; else touch {0}; exec sleep {marker}; fi",
         began.display()
@@ -266,7 +266,7 @@ async fn a_worker_killed_in_the_middle() {
         let has_lost = [&task.key.client, &task.key.server].contains(&&"worker-2".to_owned());
         assert_eq!(class(task), if has_lost { "worker_lost" } else { "" });
     }
-    // All tools have ended, including those of the killed worker.
+    // All tools have exited, including those of the killed worker.
     until(|| !runs_with(&format!("sleep\u{0}{marker}"))).await;
     let file = ResultsFile::read(&directory.path().join(RESULTS)).unwrap();
     for result in file.results {
@@ -301,7 +301,7 @@ async fn a_killed_worker_comes_back() {
     )
     .await;
     assert!(result.lost.is_empty());
-    // The interrupted task was repeated.
+    // The interrupted task was retried.
     assert_eq!(result.count(TaskState::Done), 6);
 }
 
@@ -313,7 +313,7 @@ async fn a_worker_that_stands_still() {
         "if [ -e {0} ]; then echo value=1; else touch {0}; exec sleep 1000; fi",
         began.display()
     ));
-    // Long enough to start a shell on a slow machine, because the test has to wait for this limit once.
+    // Long enough to start a shell on a slow machine, but no longer: the test waits for this timeout once.
     scripts.limit_ms = 3_000;
     let result = with_processes(
         options(directory.path(), 3),
@@ -398,7 +398,7 @@ async fn an_orchestrator_killed_and_started_again() {
     assert!(!begun_after.is_empty());
     assert!(begun_after.iter().all(|key| !ended_before.contains(key)));
     assert_eq!(keys(&journal, "ended").len(), 6);
-    // The total time continued instead of starting again.
+    // The deadline clock continued instead of restarting.
     let begun: Vec<_> = journal
         .lines()
         .filter_map(|line| serde_json::from_str::<Value>(line).ok())
@@ -413,7 +413,7 @@ async fn a_worker_without_the_right_certificate() {
     let elsewhere = tempfile::tempdir().unwrap();
     let ours = certificates(directory.path());
     let theirs = certificates(elsewhere.path());
-    // This worker trusts our authority, and so accepts the orchestrator, but its own certificate is from another run.
+    // This worker trusts our CA, and so accepts the orchestrator, but its own certificate is from another run.
     let mixed = elsewhere.path().join("mixed");
     fs::create_dir(&mixed).unwrap();
     fs::copy(ours.directory().join("ca.pem"), mixed.join("ca.pem")).unwrap();
@@ -456,7 +456,7 @@ async fn a_worker_without_the_right_certificate() {
         matches!(error, NetworkError::NoOrchestrator { .. }),
         "{error}"
     );
-    // The rejected workers did not take a place, so two proper ones can still join.
+    // The rejected workers did not use up a slot, so two valid workers can still join.
     for number in [1, 2] {
         tokio::spawn(worker::run(worker_options(&ours, port, number), pending()));
     }

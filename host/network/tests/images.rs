@@ -10,13 +10,13 @@ use std::{fs, path::Path};
 
 use kperf_network::PROGRAMS;
 
-/// A stage of the Containerfile: its name and its instructions.
+/// A stage of the Containerfile.
 struct Stage {
     name: String,
     instructions: Vec<String>,
 }
 
-/// Reads the stages. Continued lines are joined, and comments removed.
+/// Parses the stages, joining continuation lines and removing comments.
 fn stages() -> Vec<Stage> {
     let recipe = "../../.github/release/Containerfile";
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(recipe);
@@ -66,7 +66,7 @@ impl Stage {
             .collect()
     }
 
-    /// Files copied from other stages, with the name of that stage.
+    /// Files copied from other stages, as pairs of source stage and destination path.
     fn copied(&self) -> Vec<(String, String)> {
         let from = |line: &String| {
             let (stage, rest) = line.strip_prefix("COPY --from=")?.split_once(' ')?;
@@ -112,7 +112,7 @@ fn images_run_as_nobody() {
             let of = |line: &&String| line.starts_with(keyword);
             stage.instructions.iter().rfind(of).unwrap().clone()
         };
-        // The user id of pods that `kperf-host` creates.
+        // The UID of the pods that `kperf-host` creates.
         assert_eq!(last("USER"), "USER 65532:65532", "{name}");
         assert_eq!(last("ENTRYPOINT"), "ENTRYPOINT [\"kperf-host\"]", "{name}");
     }

@@ -1,4 +1,4 @@
-//! Checks that workers accept the commands planned by the bundled tools.
+//! Checks that the allow list accepts the commands that the built-in tools plan.
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 use fortio::{FortioHttp, FortioTcp};

@@ -184,7 +184,7 @@ fn connections(port: u16) -> usize {
         .sum()
 }
 
-/// Process id of the iperf3 with this argument and this port.
+/// Returns the PID of the iperf3 process with this argument and this port.
 fn iperf3_with(argument: &str, port: &str) -> Option<u32> {
     std::fs::read_dir("/proc").unwrap().find_map(|entry| {
         let path = entry.ok()?.path();

@@ -31,7 +31,7 @@ use kperf_network::{
 use serde_json::Value;
 use support::{Scripts, options};
 
-/// The largest number of pairs that were busy at the same time, according to the journal.
+/// Returns the maximum number of workers that were busy at the same time, according to the journal.
 fn most_busy(journal: &str) -> usize {
     let mut busy = HashSet::new();
     let mut most = 0;
@@ -249,7 +249,7 @@ async fn a_run_that_goes_on_without_its_workers_keeps_what_it_has() {
         let orchestrator = kperf_network::orchestrator::Orchestrator::bind(options)
             .await
             .unwrap();
-        // Only one of the three workers comes back.
+        // Only one of the three workers reconnects.
         let worker = cluster::worker_options(&certificates, orchestrator.address().port(), 1);
         tokio::spawn(kperf_network::worker::run(worker, pending()));
         let variants = Scripts::client("sleep 0.05; echo value=1").variants();
@@ -315,7 +315,8 @@ async fn a_complete_run_on_this_machine_starts_nobody() {
     assert_eq!(again.tasks, once.unwrap().tasks);
 }
 
-/// The client ignores SIGTERM, so ending it takes two seconds. After a second stop, the run does not wait for that.
+/// The client ignores SIGTERM, so terminating it takes two seconds. An abort (a second stop signal) does not wait for
+/// that.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_second_stop_waits_for_nothing() {
     let directory = tempfile::tempdir().unwrap();
@@ -341,7 +342,7 @@ async fn a_second_stop_waits_for_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn at_its_deadline_a_run_ends_what_it_does() {
-    // Try longer deadlines too: on a busy machine, it is unknown how long workers need to start.
+    // Retry with longer deadlines: on a busy machine, the startup time of the workers is unpredictable.
     for seconds in [2, 10, 60] {
         let directory = tempfile::tempdir().unwrap();
         let mut options = options(directory.path(), 2);
@@ -429,7 +430,7 @@ fn names(folder: &Path) -> Vec<String> {
     names
 }
 
-/// Only one orchestrator can use a folder at a time. It continues the run in that folder.
+/// Only one orchestrator at a time can use a directory, because it resumes the run stored there.
 #[tokio::test(flavor = "multi_thread")]
 async fn a_run_in_a_folder_that_is_taken_leaves_no_trace() {
     let directory = tempfile::tempdir().unwrap();
@@ -468,8 +469,8 @@ async fn local_mode_does_not_wait_for_workers_that_ended() {
     assert!(matches!(error, NetworkError::WorkerEnded { .. }), "{error}");
 }
 
-/// When a run is stopped or has too few workers, all workers end normally. The error must not blame the first one that
-/// ended.
+/// When a run is stopped or has too few workers, all workers exit normally. The error must not blame the first worker
+/// that exited.
 #[tokio::test(flavor = "multi_thread")]
 async fn workers_that_ended_in_order_are_not_the_reason() {
     let directory = tempfile::tempdir().unwrap();

@@ -11,10 +11,10 @@ use tokio::task::JoinSet;
 
 use crate::error::LaunchError;
 
-/// Number of objects created at the same time.
+/// Maximum number of objects created concurrently.
 const PARALLEL: usize = 16;
 
-/// Creates objects in parallel, but in the order of their dependencies: bindings after roles, and pods last.
+/// Creates objects concurrently, but in dependency order: bindings after roles, and pods last.
 pub(crate) async fn create_all(
     session: &Arc<Session>,
     mut objects: Vec<Value>,
@@ -33,7 +33,7 @@ pub(crate) async fn create_all(
             match creating.join_next().await {
                 None => break,
                 Some(Ok(result)) => result?,
-                // A task can only fail by a panic.
+                // A task can only fail by panicking.
                 Some(Err(error)) => tracing::error!(%error, "an object was lost"),
             }
         }
@@ -43,7 +43,7 @@ pub(crate) async fn create_all(
 
 fn stage(object: &Value) -> u8 {
     match object["kind"].as_str().unwrap_or_default() {
-        // The API server reads the role, to check that the user may grant its permissions.
+        // The API server reads the role to check that the user may grant its permissions.
         "RoleBinding" | "ClusterRoleBinding" => 1,
         "Pod" | "Job" => 2,
         _ => 0,
@@ -65,7 +65,7 @@ pub(crate) async fn create_one(session: &Session, object: &Value) -> Result<(), 
     }
 }
 
-/// `what` describes the purpose, for an error.
+/// Lists objects of a kind. `context` is the prefix of the error message.
 pub(crate) async fn list(
     cluster: &Cluster,
     (api_version, kind): (&str, &str),

@@ -1,12 +1,12 @@
-//! Runner groups: the same load from many pods, or from many processes of this machine, started together.
+//! Runner groups: the same load from many pods or local processes, started at the same time.
 //!
 //! ```text
 //! GroupSpec → objects → launch ─────────────────────────────┐                      status, collect → merged elsewhere
 //!    Bundle (plan, profile, components in parts) ──┐        │                        │
-//! in each pod: unpack (digests) → connect → meet (ready, one start for all) → run → deliver (report in parts)
+//! in each pod: unpack (digests) → connect → start barrier (ready, agreed start) → run → deliver (report in parts)
 //! ```
 //!
-//! An Indexed Job runs the pods. All objects of a group have its label, by which they are found again.
+//! An Indexed Job runs the pods. All objects of a group carry the group's label, which is used to find them.
 
 mod bundle;
 mod collect;

@@ -1,11 +1,11 @@
-//! Groups of pods, or of processes on this machine, that work together: they receive the same files, start together,
-//! report their results, and are removed.
+//! Groups of cooperating pods, or local processes: they receive the same files, start at the same time, report their
+//! results, and are then deleted.
 //!
 //! Kubernetes runs the pods, and their results are stored through its API; there is no controller and no additional
-//! server. Pods exchange messages with the command that started them through a [`Store`]: ConfigMaps, or a directory.
-//! All objects have the label of their run, so `kperf-host cleanup` finds what remains after a command was killed.
+//! server. Pods exchange messages with the command that launched them through a [`Store`]: ConfigMaps or a directory.
+//! All objects carry the label of their run, so `kperf-host cleanup` finds leftover objects after a command was killed.
 //!
-//! There are two kinds of such groups:
+//! There are two kinds of groups:
 //!
 //! - [`group`]: many runners that send the same load, in one Job;
 //! - [`network`]: an orchestrator and workers that measure the network between nodes.

@@ -1,11 +1,12 @@
-//! Messages from pods: from the runners of a group, or from the orchestrator of a network benchmark.
+//! Messages that pods write to the store: the status of a runner or a network orchestrator, and a group's agreed start
+//! time.
 
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum MailState {
-    /// The pod is running: a runner waits for the start or sends its load, or an orchestrator is working.
+    /// The pod is running: a runner is waiting for the start or sending its load, or an orchestrator is working.
     Ready,
     /// The pod has finished, and its report is stored.
     Done,
@@ -22,22 +23,22 @@ impl MailState {
         }
     }
 
-    /// True if this is the final state of a pod.
+    /// Returns whether this is a final state.
     pub fn is_last(self) -> bool {
         matches!(self, Self::Done | Self::Failed)
     }
 }
 
-/// The last message of a pod.
+/// The latest status that a pod has posted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mail {
     pub state: MailState,
     pub name: String,
     pub node: String,
-    /// When the pod was ready, by its own clock; 0 = never.
+    /// When the pod became ready, on its own clock; 0 if it never did.
     pub ready_unix_us: u64,
-    /// How far the pod's clock is ahead of the API server's, in milliseconds, accurate to about half a second; none if
-    /// unknown.
+    /// How far the pod's clock is ahead of the API server's, in milliseconds, accurate to about half a second; `None`
+    /// if unknown.
     #[serde(default)]
     pub clock_ahead_ms: Option<i64>,
     pub message: String,
@@ -62,10 +63,10 @@ impl Mail {
     }
 }
 
-/// The common start of a group. It is written only once.
+/// The start time that the runners of a group agreed on. It is written only once.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Start {
-    /// Start time by the clock of the runner that wrote it.
+    /// Start time on the clock of the runner that wrote it.
     pub start_unix_us: u64,
     /// Number of runners that were ready.
     pub ready: u32,

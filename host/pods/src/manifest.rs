@@ -1,4 +1,4 @@
-//! Parts of manifests that all kinds of pods share.
+//! Manifest fragments that all kinds of pods share.
 
 use kperf_cluster::{RUN_LABEL, RunId, api::is_namespace};
 use serde_json::{Value, json};
@@ -9,7 +9,7 @@ pub(crate) const RBAC_V1: &str = "rbac.authorization.k8s.io/v1";
 /// How long a pod may take to store its report after it was deleted.
 pub(crate) const GRACE_SECONDS: u64 = 30;
 
-/// Makes an object with the label of its run. `namespace` is empty for cluster-scoped kinds.
+/// Builds an object with the label of its run. `namespace` is `None` for cluster-scoped kinds.
 pub(crate) fn object(
     run: &RunId,
     api_version: &str,
@@ -31,19 +31,19 @@ pub(crate) fn object(
     object
 }
 
-/// Fills in a binding that gives a role to a service account. `role_kind` is `Role` or `ClusterRole`.
+/// Fills in a binding of a role to a service account. `role_kind` is `Role` or `ClusterRole`.
 pub(crate) fn bind(binding: &mut Value, role_kind: &str, role: &str, account: (&str, &str)) {
     let (namespace, name) = account;
     binding["roleRef"] = json!({"apiGroup": RBAC, "kind": role_kind, "name": role});
     binding["subjects"] = json!([{"kind": "ServiceAccount", "name": name, "namespace": namespace}]);
 }
 
-/// An environment variable that contains a field of the pod.
+/// Builds an environment variable that holds a field of the pod (downward API).
 pub(crate) fn field(name: &str, path: &str) -> Value {
     json!({"name": name, "valueFrom": {"fieldRef": {"fieldPath": path}}})
 }
 
-/// A folder that is mounted into a container.
+/// A volume and its mount in the container.
 pub(crate) struct Folder<'a> {
     pub(crate) name: &'a str,
     pub(crate) path: &'a str,
@@ -53,7 +53,7 @@ pub(crate) struct Folder<'a> {
 }
 
 impl<'a> Folder<'a> {
-    /// A writable folder that lives as long as the pod.
+    /// A writable `emptyDir` volume, which lives as long as the pod.
     pub(crate) fn empty(name: &'a str, path: &'a str) -> Self {
         Self {
             name,
@@ -68,7 +68,7 @@ impl<'a> Folder<'a> {
 pub(crate) struct Pod<'a> {
     pub(crate) name: &'a str,
     pub(crate) image: &'a str,
-    /// Empty = the cluster's default.
+    /// Empty selects the cluster's default.
     pub(crate) image_pull_policy: &'a str,
     pub(crate) command: &'a [&'a str],
     pub(crate) args: Vec<String>,
@@ -76,9 +76,9 @@ pub(crate) struct Pod<'a> {
     pub(crate) folders: Vec<Folder<'a>>,
     pub(crate) restart_policy: &'a str,
     pub(crate) account: &'a str,
-    /// True if the pod needs a token for the API server.
+    /// Whether the pod needs a service account token for the API server.
     pub(crate) has_token: bool,
-    /// Alternatives as in `nodeSelectorTerms`; empty = any node.
+    /// Alternatives as in `nodeSelectorTerms`; empty allows any node.
     pub(crate) nodes: Vec<Value>,
     pub(crate) tolerations: &'a [Value],
 }

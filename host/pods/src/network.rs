@@ -1,11 +1,11 @@
-//! Network benchmarks in a cluster: a namespace with an orchestrator and with workers on the chosen nodes.
+//! Network benchmarks in a cluster: a namespace with an orchestrator, and workers on the selected nodes.
 //!
 //! ```text
-//! preflight (rights, nodes) → LaunchSpec → objects → launch: create, wait (pods), read (results) → clean
+//! preflight (RBAC, nodes) → LaunchSpec → manifests → launch: create, wait (pods), read (results) → cleanup
 //!                       in the pod of the orchestrator: post (progress), deliver (results) ──┘
 //! ```
-//! The pods do not need the launcher any more once they are created. Results are passed on through the [`crate::Store`]: the
-//! launcher creates its ConfigMaps, and only the orchestrator may write to them.
+//! Once created, the pods do not depend on the launcher. Results are passed through the [`crate::Store`]: the launcher
+//! creates its ConfigMaps, and only the orchestrator may write to them.
 
 mod launch;
 mod nodes;

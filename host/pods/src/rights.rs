@@ -1,4 +1,4 @@
-//! Permissions that the user needs for all kinds of pods, and how they are checked.
+//! The RBAC permissions that the user needs for all kinds of pods, and the check for them.
 
 use kperf_cluster::{
     access::rights::{self, Right},
@@ -7,13 +7,13 @@ use kperf_cluster::{
 
 use crate::{error::LaunchError, manifest::RBAC};
 
-/// Verbs needed for all kinds of objects. The clean-up lists objects by label, and deletes them as a collection.
+/// Verbs needed for all kinds of objects. The cleanup lists objects by label, and deletes them as a collection.
 pub(crate) const MADE: &[&str] = &["create", "list", "deletecollection"];
 
 pub(crate) const ACCOUNTS: Right = Right::new(MADE, "", "serviceaccounts", true);
 pub(crate) const ROLES: Right = Right::new(MADE, RBAC, "roles", true);
 pub(crate) const ROLE_BINDINGS: Right = Right::new(MADE, RBAC, "rolebindings", true);
-/// Includes `patch`, because the pods get this permission, and users can only grant what they have themselves.
+/// Includes `patch`, because the pods get this permission, and users can only grant permissions that they hold.
 pub(crate) const CONFIG_MAPS: Right = Right::new(
     &["create", "get", "list", "patch", "deletecollection"],
     "",
@@ -21,8 +21,8 @@ pub(crate) const CONFIG_MAPS: Right = Right::new(
     true,
 );
 
-/// Asks the API server about all permissions, so that the error can name everything that is missing. `what` is the
-/// purpose.
+/// Checks every permission with the API server, so that the error can list all that are missing. `purpose` appears in
+/// the error.
 pub(crate) async fn check(
     cluster: &Cluster,
     what: &'static str,

@@ -1,4 +1,4 @@
-//! Stores messages and reports of runners: in the ConfigMaps of a group, or in a directory.
+//! Stores the status messages and reports of runners: in the ConfigMaps of a group, or in a directory.
 
 mod cluster;
 mod directory;
@@ -15,21 +15,21 @@ use kperf_cluster::api::{
 use crate::mail::{Mail, Start};
 pub(crate) use cluster::{STATE_LABEL, indexes, member_of, report_object, start_object};
 
-/// Number of attempts to store a report, and the pause between them.
+/// Maximum number of attempts to store a report, and the delay between them.
 const DELIVERY: (u32, Duration) = (5, Duration::from_secs(5));
 
-/// A read or write that failed, even after retries if those made sense.
+/// A read or write that failed, after retries where applicable.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{what}: {reason}")]
 pub struct StoreError {
-    /// The action that failed, such as "reading ConfigMap a".
+    /// The operation that failed, such as "cannot read ConfigMap a".
     pub what: String,
     pub reason: String,
-    /// True if only a single message or report is damaged or missing, and the store itself works.
+    /// Whether only a single message or report is corrupt or missing, while the store itself works.
     pub is_of_one: bool,
-    /// True if the message or report does not exist any more.
+    /// Whether the message or report no longer exists.
     pub is_gone: bool,
-    /// True if the problem may be temporary.
+    /// Whether the error may be transient.
     pub may_pass: bool,
 }
 
@@ -54,7 +54,7 @@ impl StoreError {
         }
     }
 
-    /// An error that concerns a single message or report.
+    /// Creates an error that concerns only a single message or report.
     pub(crate) fn of_one(what: impl Into<String>, reason: impl fmt::Display) -> Self {
         Self {
             is_of_one: true,
@@ -67,9 +67,9 @@ impl StoreError {
 pub(crate) enum Proposed {
     /// The proposal was accepted.
     Written,
-    /// Another start had already been written.
+    /// Another start time had already been written.
     Another,
-    /// The store did not answer in time, or was busy. Probably nothing was written.
+    /// The store did not respond in time, or was busy. Probably nothing was written.
     Unheard,
 }
 
@@ -146,7 +146,7 @@ impl Store {
         }
     }
 
-    /// The last message of a runner; none if there is no message yet.
+    /// Reads the latest status of a runner; `None` if it has not posted any yet.
     pub async fn mail(&self, runner: u32) -> Result<Option<Mail>, StoreError> {
         match self {
             Self::Cluster(store) => store.mail(runner).await,
@@ -154,8 +154,8 @@ impl Store {
         }
     }
 
-    /// The last message of a runner, with the part of its report that is stored together with it. In a cluster this is
-    /// the first part.
+    /// Reads the latest status of a runner, with the part of its report that is stored in the same object. In a cluster
+    /// this is the first part.
     pub(crate) async fn mail_and_part(
         &self,
         runner: u32,
@@ -166,7 +166,7 @@ impl Store {
         }
     }
 
-    /// The start of the group; none if it was not decided yet.
+    /// Reads the group's agreed start time; `None` if there is none yet.
     pub async fn start(&self) -> Result<Option<Start>, StoreError> {
         match self {
             Self::Cluster(store) => store.start().await,
@@ -174,7 +174,7 @@ impl Store {
         }
     }
 
-    /// Writes the start, unless there already is one. Tries only once, for at most `within`.
+    /// Writes the start time, unless one is already stored. Makes a single attempt, limited by `timeout`.
     pub(crate) async fn propose(
         &self,
         start: &Start,
@@ -186,7 +186,7 @@ impl Store {
         }
     }
 
-    /// Runners that ended without a last message.
+    /// Returns the runners that exited without a final status.
     pub(crate) async fn dead(&self) -> Result<BTreeSet<u32>, StoreError> {
         match self {
             Self::Cluster(store) => store.dead().await,
@@ -194,8 +194,8 @@ impl Store {
         }
     }
 
-    /// Stores the last message of a pod, and its report if there is one. In a cluster, the report may have up to `room`
-    /// parts. Retries for a while, because the server may be unavailable.
+    /// Stores the final status of a pod, and its report if there is one. In a cluster, the report may have up to
+    /// `max_parts` parts. Retries for a while, because the server may be unavailable.
     pub async fn deliver(
         &self,
         runner: u32,
@@ -239,7 +239,7 @@ impl Store {
         }
     }
 
-    /// Reads the report that belongs to a message. `first_part` was read together with the message.
+    /// Reads the report that a status refers to. `first_part` was read together with the status.
     pub(crate) async fn report(
         &self,
         runner: u32,
@@ -254,8 +254,8 @@ impl Store {
             .map_err(|error| StoreError::of_one(format!("the report of runner {runner}"), error))
     }
 
-    /// How far this machine's clock is ahead of the API server's, in milliseconds, accurate to about half a second.
-    /// None if that is unknown, or if the store is a directory.
+    /// Returns how far this machine's clock is ahead of the API server's, in milliseconds, accurate to about half a
+    /// second. Returns `None` if that is unknown, or if the store is a directory.
     pub async fn clock_ahead_ms(&self) -> Option<i64> {
         match self {
             Self::Cluster(store) => store.clock_ahead_ms().await,
@@ -263,8 +263,8 @@ impl Store {
         }
     }
 
-    /// Pause between two reads by a runner. It grows with the number of runners, so that together they read at most 500
-    /// times per second.
+    /// Returns a runner's poll interval. It grows with the number of runners, so that together they send at most 500
+    /// reads per second.
     pub fn poll(&self, count: u32) -> Duration {
         match self {
             Self::Cluster(_) => pause(count),
@@ -272,7 +272,7 @@ impl Store {
         }
     }
 
-    /// How far in the future a start is proposed, so that all runners can read it in time.
+    /// Returns how far in the future a start time is proposed, so that all runners can read it in time.
     pub(crate) fn margin(&self, count: u32) -> Duration {
         match self {
             Self::Cluster(_) => (pause(count) * 3).max(Duration::from_secs(2)),
@@ -280,7 +280,7 @@ impl Store {
         }
     }
 
-    /// How long the other runners wait for the first one before the next one leads.
+    /// Returns how long the other runners wait for the first runner before the next takes over as leader.
     pub(crate) fn patience(&self) -> Duration {
         match self {
             Self::Cluster(_) => Duration::from_secs(3),
@@ -288,7 +288,8 @@ impl Store {
         }
     }
 
-    /// How long a runner waits before it delivers its report, so that all together write at most 200 per second.
+    /// Returns how long a runner waits before it delivers its report, so that together the runners deliver at most 200
+    /// reports per second.
     pub fn turn(&self, runner: u32) -> Duration {
         match self {
             Self::Cluster(_) => spread(runner),
@@ -298,7 +299,7 @@ impl Store {
 }
 
 fn json_of(value: &impl serde::Serialize) -> String {
-    // This cannot fail, because all fields are texts, numbers or lists.
+    // This cannot fail, because all fields are strings, numbers or lists.
     serde_json::to_string(value).unwrap_or_default()
 }
 

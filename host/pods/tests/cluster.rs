@@ -1,5 +1,5 @@
-//! Tests the permissions of a launch with a real control plane: those that the user needs, and those that the pods get.
-//! Complete launches are tested with the `kperf-host` binary.
+//! Tests the RBAC permissions of a launch against a real control plane: those that the user needs, and those that the
+//! pods get. Complete launches are tested with the `kperf-host` binary.
 
 #![allow(
     clippy::unwrap_used,
@@ -39,7 +39,7 @@ static WORLD: LazyLock<World> = LazyLock::new(|| {
     World { plane, kubelet }
 });
 
-/// None if the test should be skipped.
+/// Returns `None` if the test should be skipped.
 fn world() -> Option<&'static World> {
     (!skip("a control plane")).then(|| &*WORLD)
 }
@@ -175,7 +175,7 @@ fn accounts_may_do_what_they_need_and_nothing_else() {
             .chain(refused.map(|case| (case, false)))
         {
             let (verb, group, resource, name) = case;
-            // The API server applies new roles after a moment.
+            // New roles take effect with a short delay.
             eventually(&format!("{account} is told {expected}"), || {
                 let answer = may(&client, space, verb, group, resource, name);
                 (answer == expected)

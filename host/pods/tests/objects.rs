@@ -187,7 +187,7 @@ fn settings_change_what_they_are_about() {
     let worker = find(&host, "Pod", "kperf-host-worker-0");
     assert_eq!(worker["spec"]["hostNetwork"], true);
     assert!(args(worker).contains("--address host=$(POD_IP) "));
-    // A declared port would be a port of the node, and blocked for all other pods.
+    // A declared port would be a host port, and unavailable to all other pods on the node.
     assert!(worker["spec"]["containers"][0]["ports"].is_null());
     assert!(find(&host, "Pod", "kperf-orchestrator")["spec"]["hostNetwork"].is_null());
     assert_eq!((count(&host, "Pod"), count(&host, "Service")), (3, 1));

@@ -1,4 +1,4 @@
-//! Batches of requests, stored as columns, and the rules for them.
+//! Columnar request batches and their validation.
 
 use std::ops::Range;
 
@@ -15,16 +15,16 @@ pub struct Batch {
     pub path_len: Vec<u32>,
     /// For each request, the length of its body in `arena`; 0 = use the template's body.
     pub body_len: Vec<u32>,
-    /// Any numbers chosen by the source. They are returned in [`Outcomes`](crate::Outcomes).
+    /// Opaque values chosen by the source. They are returned in [`Outcomes`](crate::Outcomes).
     pub tag: Vec<u64>,
     /// The path and the body of each request, in order. No bytes may be left over.
     pub arena: Vec<u8>,
-    /// For each request, how long to wait for the response, in milliseconds. Used if it is shorter than the plan's
-    /// deadline; 0 = only the plan's deadline.
+    /// For each request, the response timeout in milliseconds. Applies only if it is shorter than the phase's deadline;
+    /// 0 = use the phase's deadline.
     pub deadline_ms: Vec<u64>,
-    /// For each watch, how long to hold it, in milliseconds; 0 = as long as the template says.
+    /// For each watch, how long to hold it open, in milliseconds; 0 = use the template's duration.
     pub hold_ms: Vec<u64>,
-    /// Additional headers of single requests.
+    /// Additional per-request headers.
     pub headers: Vec<HeaderColumn>,
     /// True for the last batch.
     pub done: bool,
@@ -44,20 +44,21 @@ pub struct Row {
     /// Index of the request in its batch.
     pub number: usize,
     pub template: u32,
-    /// Position of its path in the arena; empty = use the template's path.
+    /// Range of the path in the arena; empty = use the template's path.
     pub path: Range<usize>,
-    /// Position of its body in the arena; empty = use the template's body.
+    /// Range of the body in the arena; empty = use the template's body.
     pub body: Range<usize>,
     pub tag: u64,
 }
 
-/// Describes the rule that a batch violates.
+/// A batch failed validation. The message describes the violated rule.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 #[error("malformed batch: {0}")]
 pub struct Malformed(pub String);
 
 impl Batch {
-    /// All requests in order. Positions may be outside the arena unless [`Batch::check_columns`] has succeeded.
+    /// Iterates over the requests in order. Ranges may be outside the arena unless [`Batch::check_columns`] has
+    /// succeeded.
     pub fn rows(&self) -> impl Iterator<Item = Row> {
         let mut start = 0;
         (0..self.count as usize).map(move |number| {
@@ -67,7 +68,7 @@ impl Batch {
         })
     }
 
-    /// A single request. `start` is the position in the arena where the previous request ends.
+    /// Returns a single request. `start` is the arena offset at which the previous request ends.
     #[must_use]
     pub fn row(&self, number: usize, start: usize) -> Row {
         let at = |column: &[u32]| column.get(number).copied().unwrap_or_default();
@@ -127,7 +128,7 @@ impl Batch {
         }
     }
 
-    /// Checks that the source has returned no more requests than it was asked for.
+    /// Checks that the source returned at most `limit` requests.
     pub fn check_limit(&self, limit: u32) -> Result<(), Malformed> {
         if self.count > limit {
             return Err(Malformed(format!(
@@ -181,12 +182,12 @@ impl Batch {
     }
 }
 
-/// Value for requests without this header.
+/// Placeholder for requests that do not set the header.
 fn no_header() -> HeaderValue {
     HeaderValue::from_static("")
 }
 
-/// Parses the path of a request from the arena. An error shows the path, to help the author of the source.
+/// Parses the path of a request from the arena. Errors quote the path to help the author of the source.
 pub fn parse_path(row: &Row, arena: &Bytes) -> Result<PathAndQuery, Malformed> {
     let text = arena.slice(row.path.clone());
     let why = if text.starts_with(b"/") {

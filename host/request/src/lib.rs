@@ -1,5 +1,4 @@
-//! The interface between sources of requests (plugins or native code) and the load engine: requests, and their
-//! outcomes.
+//! The interface between request sources (plugins or native code) and the load engine: requests and their outcomes.
 //!
 //! A source declares the shapes of its requests once, as [`Template`]s. Requests are then passed in [`Batch`]es, which
 //! consist of columns and one array of bytes, so that nothing is allocated per request. The names are the same as in
@@ -16,41 +15,41 @@ use std::{num::NonZeroU32, time::Duration};
 use bytes::Bytes;
 use http::{HeaderMap, Method, uri::PathAndQuery};
 
-/// The common part of similar requests. Requests refer to it by its index in [`Source::templates`].
+/// The fields that similar requests share. Requests refer to a template by its index in [`Source::templates`].
 #[derive(Clone, Debug)]
 pub struct Template {
     /// Name of the series in which these requests are counted.
     pub series: String,
     pub method: Method,
-    /// Path of requests that do not have their own, without the target's path prefix.
+    /// Default path, without the target's path prefix.
     pub path: PathAndQuery,
-    /// True if `path` must not be used, so that each request needs its own.
+    /// True if there is no default path, so that each request must supply a path.
     pub needs_path: bool,
     /// Headers of all requests with this template, in addition to the target's headers.
     pub headers: HeaderMap,
-    /// Body of requests that do not have their own.
+    /// Default request body.
     pub body: Bytes,
     pub kind: ExchangeKind,
-    /// How fast a slow client reads the response. None = as fast as it comes.
+    /// Limits the rate at which the response is read, to simulate a slow client. `None` means unlimited.
     pub bytes_per_second: Option<NonZeroU32>,
     /// Values to capture from each response for [`Source::observe`]: JSON pointers (RFC 6901) into the body, and
-    /// headers, written as [`HEADER`] with a lower-case name.
+    /// headers, written as [`HEADER_PREFIX`] followed by the lower-case name.
     pub capture: Vec<String>,
 }
 
-/// Marks a header in a list of values to capture, as in `header:retry-after`.
+/// Prefix that marks a header in a list of values to capture, as in `header:retry-after`.
 pub const HEADER: &str = "header:";
 
-/// The kind of a request, which determines when it has ended.
+/// The kind of a request, which determines when the request is complete.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ExchangeKind {
     /// An ordinary request, which ends with its response.
     #[default]
     Request,
-    /// A list that is followed page by page, and ends with its last page.
+    /// A paginated list, which ends with its last page.
     Pages,
     /// A watch that succeeds when it receives the bookmark after the initial events.
     WatchList,
-    /// A watch that succeeds after it was held open for this time. Its measured time ends with the response headers.
+    /// A watch that succeeds once it has been held open for `hold`. Its latency is measured up to the response headers.
     Watch { hold: Duration },
 }

@@ -15,26 +15,26 @@ pub struct Outcomes {
     pub template: Vec<u32>,
     /// HTTP status; 0 = no response.
     pub status: Vec<u32>,
-    /// Class of failure: `http` (a status outside 2xx), `timeout`, `connection`, `http2-protocol` or `unknown`; empty =
-    /// a success.
+    /// Error class: `http` (a status outside 2xx), `timeout`, `connection`, `http2-protocol` or `unknown`; empty =
+    /// success.
     pub failure: Vec<&'static str>,
     /// Time from the actual send to the last byte, in nanoseconds.
     pub service_ns: Vec<u64>,
     /// Size of the response body as received, compressed or not.
     pub size: Vec<u64>,
-    /// For each request, the length of its captured values in `arena`, which are a JSON array; 0 = none.
+    /// For each request, the length of the JSON array of its captured values in `arena`; 0 = none.
     pub capture_len: Vec<u32>,
     /// The captured values of all requests.
     pub arena: Vec<u8>,
 }
 
-/// Why a source failed. The message can be shown to the user as it is: it names plugin, version, phase and limit.
+/// A source failure. The message is ready to be shown to the user: it names the plugin, version, phase and limit.
 #[derive(Clone, Debug, thiserror::Error, PartialEq, Eq)]
 #[error("{message}")]
 pub struct SourceError {
     /// Kind of the error, for example `trap`, `deadline`, `memory`, `malformed-batch` or `invalid-config`.
     pub code: String,
-    /// One sentence for the user, with what to do next.
+    /// One sentence for the user, including the next step.
     pub message: String,
 }
 
@@ -50,7 +50,7 @@ impl From<Malformed> for SourceError {
 /// Describes the shard for which a source is created.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShardContext {
-    /// Number of the shard, from 0.
+    /// Zero-based index of the shard.
     pub shard: u32,
     /// Number of shards that take part in the phase.
     pub shards: u32,
@@ -58,13 +58,13 @@ pub struct ShardContext {
 
 /// A source of requests, owned by one shard and called on its thread.
 pub trait Source {
-    /// Must return the same templates each time.
+    /// Must return the same templates on every call.
     fn templates(&self) -> &[Template];
 
-    /// Returns up to `limit` requests. An empty batch that is not `done` means that there may be more after the next
-    /// outcomes.
+    /// Returns up to `limit` requests. An empty batch that is not `done` means that more requests may follow after the
+    /// next call of [`Source::observe`].
     ///
-    /// An error from this or any other function ends the phase; its measurements are kept.
+    /// An error from any method of this trait ends the phase; the measurements so far are still reported.
     fn next(&mut self, limit: u32) -> Result<Batch, SourceError>;
 
     /// True if [`Source::observe`] should be called.
@@ -78,14 +78,14 @@ pub trait Source {
         Ok(())
     }
 
-    /// True if [`Source::schedule`] provides the arrival times. The pace of the plan is then ignored.
+    /// True if [`Source::schedule`] provides the arrival times. The configured pacing is then ignored.
     fn owns_arrivals(&self) -> bool {
         false
     }
 
-    /// Returns the intended send times of up to `limit` further requests, in nanoseconds from the start of the phase
-    /// and in ascending order. An empty list means that there are no more; if the source receives outcomes, it means
-    /// that there may be more after the next ones.
+    /// Returns the scheduled send times of up to `limit` further requests, in nanoseconds from the start of the phase
+    /// and in ascending order. An empty list ends the schedule, unless the source observes outcomes: then more arrivals
+    /// may follow after the next call of [`Source::observe`].
     fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, SourceError> {
         let _ = limit;
         Ok(Vec::new())

@@ -1,10 +1,10 @@
-//! Measures how long it takes to merge the reports of ten thousand runners, and how much memory.
+//! Benchmarks the time and memory needed to merge the reports of 10 000 runners.
 //!
-//! Makes 10 000 distinct reports (10 000 requests each, of three kinds) and writes them to files in the format that runners use
-//! (compact JSON, gzip). Then merges the first 100, and all of them, each in a separate process, so that peak memory can be
-//! compared, on one thread and on two. The files are read from the page cache.
+//! Generates 10 000 distinct reports (10 000 requests each, of three request types) and writes them to files in the
+//! format that runners use (compact JSON, gzip). Then merges the first 100 and all reports, on one thread and on two.
+//! Each merge runs in a separate process, so that peak memory can be compared. The files are read from the page cache.
 //!
-//! Run: `cargo bench -p kperf-results`; `-- --reports N --requests N --plain --derived` change what is merged.
+//! Run with `cargo bench -p kperf-results`; `-- --reports N --requests N --plain --derived` change the input.
 #![allow(
     clippy::unwrap_used,
     clippy::print_stdout,

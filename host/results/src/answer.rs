@@ -1,6 +1,6 @@
-//! Decides the overall answer of a run. The exit code, the terminal and all exporters use it.
+//! Determines the overall result of a run. The exit code, the terminal summary and all exporters use this result.
 //!
-//! If there is too little evidence to judge a limit, there is no answer; the limit never counts as kept.
+//! A threshold that cannot be evaluated never passes: it makes the result inconclusive.
 
 use kperf_load::result::counter;
 use kperf_report::{Answer, EndState, LoadGeneratorStatus, Outcome, Report, Threshold};
@@ -10,23 +10,23 @@ use crate::{
     threshold::ThresholdSpec,
 };
 
-/// Facts that the answer depends on and the report does not contain.
+/// Facts that affect the result but are not in the report.
 #[derive(Clone, Debug, Default)]
 pub struct Circumstances {
-    /// Set if something is missing because a server was unreachable: a sentence that names the server.
+    /// Set if data is missing because a server was unreachable: a message that names the server.
     pub unreachable: Option<String>,
-    /// True if the report was merged from finished runs. Their stored results then decide whether a run had no successful
-    /// request, in `unsuccessful`: the sum of the requests cannot tell.
+    /// True if the report was merged from finished runs. The merged request counts do not show whether a single run had
+    /// no successful request, so `no_success` is used instead, which comes from the stored results of the runs.
     pub is_sum: bool,
-    /// Set if a merged run had no successful request: a sentence that names the run.
+    /// Set if one of the merged runs had no successful request: a message that names the run.
     pub unsuccessful: Option<String>,
-    /// Set if runners or other parts are missing: a sentence about them.
+    /// Set if runners or other parts of the run are missing: a message that describes them.
     pub missing: Option<String>,
     /// True if objects of the run could not be deleted.
     pub is_left_behind: bool,
 }
 
-/// Decides the answer and writes it into the report. The limits must have been judged before.
+/// Determines the result and writes it into the report. The thresholds must already be evaluated.
 pub fn give(report: &mut Report, circumstances: &Circumstances) -> Outcome {
     if is_generator_limit(report) {
         let mut thresholds = std::mem::take(&mut report.thresholds);
@@ -45,7 +45,7 @@ pub fn give(report: &mut Report, circumstances: &Circumstances) -> Outcome {
 
 const GENERATOR_LIMIT: &str = "the load generator was the limit, not the server";
 
-/// True if the measured loads were limited by the load generator, so that the numbers do not describe the server.
+/// True if the load generator was the bottleneck, so that the metrics do not describe the server.
 fn is_generator_limit(report: &Report) -> bool {
     report.load_generator_status() == Some(LoadGeneratorStatus::Saturated)
         && !report.is_server_behind()
@@ -70,7 +70,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
         .phases
         .iter()
         .any(|phase| phase.end_state() == Some(EndState::Failed));
-    // If the server is gone, a benchmark fails too; then the server is the reason.
+    // A benchmark also fails if the server becomes unreachable. Report the server as the cause.
     if let Some(away) = away
         .clone()
         .filter(|_| report.end_state() == Some(EndState::Failed) && !is_failed)
@@ -127,10 +127,10 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
         .unwrap_or_else(|| (Outcome::Completed, noticed(report)))
 }
 
-/// Code of the finding that a load took longer than `--timeout`.
+/// Finding code for a load that exceeded `--timeout`.
 pub const TIMED_OUT: &str = "run/timeout";
 
-/// No answer if none of the requests succeeded. None if one did, or if no request was due.
+/// The result of a run in which no request succeeded. `None` if any request succeeded, or if none was scheduled.
 pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
     let (mut due, mut answered, mut refused) = (0, 0, 0);
     for phase in report.phases.iter().filter(|one| !one.is_bulk()) {
@@ -165,7 +165,7 @@ pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
     ))
 }
 
-/// The answer if not all limits were kept; otherwise none.
+/// The result if any threshold failed or was not evaluated; otherwise `None`.
 fn of_limits(limits: &[Threshold]) -> Option<(Outcome, String)> {
     let open = |limit: &&Threshold| limit.measured.is_none() || limit.reason == GENERATOR_LIMIT;
     let (unknown, missed): (Vec<_>, Vec<_>) =
@@ -203,7 +203,7 @@ fn kept(limits: &[Threshold]) -> Option<(Outcome, String)> {
     Some((Outcome::Passed, message))
 }
 
-/// Reasons to doubt numbers for which there were no limits; may be empty.
+/// A caveat for the result of a run without thresholds; empty if there is none.
 fn noticed(report: &Report) -> String {
     let overall = &report.overall;
     let failed = overall.failed as f64 / overall.sent.max(1) as f64;

@@ -1,13 +1,13 @@
-//! Compares runs before a change with runs after it: which numbers are worse, better or the same, and which vary too much to
-//! tell.
+//! Compares runs before a change with runs after it, and classifies each metric as a regression, an improvement,
+//! equivalent or inconclusive.
 //!
 //! ```text
-//! reports → numbers: one value per run → judge: is the difference larger than the variation? → rows, the worst first
+//! reports → observations (one per metric and run) → significance test → rows, regressions first
 //! ```
 //!
-//! The seconds within a run resemble each other more than different runs do. So a run counts as a single value of each number,
-//! however long it was, and only more runs make a result more certain. Times are compared on a logarithmic scale, because
-//! changes usually affect them by a factor.
+//! Measurements within a run are correlated: they vary less than separate runs do. Each run therefore contributes a
+//! single observation per metric, regardless of its length, and only more runs narrow the confidence interval.
+//! Latencies are compared on a logarithmic scale, because changes usually affect them multiplicatively.
 
 mod change_points;
 mod conditions;
@@ -29,74 +29,76 @@ use self::{
     numbers::{Number, numbers},
 };
 
-/// Probability of calling any number worse by chance.
+/// Family-wise significance level: the probability of reporting a false regression in any metric.
 const RISK: f64 = 0.01;
-/// The part of [`RISK`] that is spent on the row of all times together. The other rows share the rest, so if there are
-/// hundreds, only obvious changes are found in them.
+/// The part of [`ALPHA`] that is allotted to the overall latency row. The other rows share the remainder equally
+/// (Bonferroni correction), so with hundreds of rows only large changes are significant in them.
 const RISK_OF_ALL: f64 = 0.008;
-/// Name of the row for all times together.
+/// Name of the overall latency row. It is a released name: it appears in metric labels and JUnit case names.
 const ALL_TIMES: &str = "all times";
 
-/// By how much a number may get worse.
+/// The largest regression that is accepted.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Tolerance {
-    /// The measure; none = all measures without a tolerance of their own, except failures.
+    /// `None` applies to all measures that have no tolerance of their own, except the error ratio.
     pub measure: Option<Measure>,
-    /// The tolerated change: 0.1 is 10 % of the value before the change. For shares it is the difference itself.
+    /// The tolerated change: 0.1 is 10 % of the baseline. For the error ratio it is the absolute difference.
     pub part: f64,
 }
 
-/// Ordered from the worst to the best.
+/// The result of comparing one metric, ordered from worst to best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verdict {
-    /// Every run before the change has the number, and none after it does.
+    /// Every run before the change has the metric, and no run after it does.
     Gone,
-    /// Worse than the tolerance allows, and not by chance.
+    /// Significantly worse, by more than the tolerance.
     Worse,
-    /// Requests were sent so late that the number may have become worse.
+    /// Inconclusive: the send lag is large enough to hide a regression.
     Late,
-    /// Runs vary too much for a verdict. Contains how many more runs on each side would probably be enough; none = more than a
-    /// hundred in all.
+    /// The variance between runs is too high. Contains an estimate of the additional runs needed on each side; `None`
+    /// if more than 100 would be needed in total.
     CannotTell(Option<usize>),
-    /// Better, and not by chance.
+    /// Significantly better.
     Better,
-    /// The difference is certainly within the tolerance, or within 5 % if there is none.
+    /// The confidence interval lies within the tolerance, or within 5 % if there is no tolerance.
     Same,
 }
 
-/// A number before and after the change.
+/// One metric before and after the change.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Row {
-    /// The load and the kind of request, such as `load` or `load: LIST pods`.
+    /// The load and the request type, such as `load` or `load: LIST pods`.
     pub name: String,
     pub measure: Measure,
-    /// Mean of the runs before the change, in the measure's unit. For times and other positive values it is the geometric mean.
+    /// Mean of the runs before the change, in the measure's unit. The geometric mean for latencies and other positive
+    /// values.
     pub before: f64,
-    /// Mean of the runs after the change; NaN if none of them has the number.
+    /// Mean of the runs after the change; NaN if none of them has the metric.
     pub after: f64,
-    /// Relative change: 0.1 is 10 % more than before. For shares it is the difference.
+    /// Relative change: 0.1 is an increase of 10 %. For the error ratio it is the absolute difference.
     pub change: f64,
-    /// Range that contains the true change with at least 95 % certainty; none with a single run on each side.
+    /// Confidence interval of the change, at a level of at least 95 %; `None` with a single run on each side.
     pub interval: Option<(f64, f64)>,
-    /// From this mean after the change on, the number would count as worse. If that is unknown, the mean before the change.
+    /// The critical value: the mean after the change at which the metric becomes a regression. If unknown, the mean
+    /// before the change.
     pub limit: f64,
     pub verdict: Verdict,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Comparison {
-    /// Number of runs given, before and after the change.
+    /// Number of input runs, before and after the change.
     pub given: (usize, usize),
-    /// Number of runs that were compared, before and after the change. If one is 0, there are no rows.
+    /// Number of runs that were compared, before and after the change. If either is 0, there are no rows.
     pub runs: (usize, usize),
-    /// Sorted, the worst first.
+    /// Sorted from worst to best.
     pub rows: Vec<Row>,
-    /// Runs that were left out, and other reasons to doubt the comparison.
+    /// Excluded runs, and other caveats of the comparison.
     pub findings: Vec<Finding>,
 }
 
-/// Compares runs. It leaves out runs that did not complete, had no successful request, or were limited by the load generator.
-/// If the only problem of a run is late sends, it is left out only if they could change the answer.
+/// Compares runs. Excludes runs that did not complete, had no successful request, or had a saturated load generator. A
+/// run whose only problem is send lag is excluded only if the lag could change the result.
 pub fn compare(before: &[Report], after: &[Report], tolerances: &[Tolerance]) -> Comparison {
     let given = (before, after);
     let (mut before, mut after) = (runs::usable(before), runs::usable(after));
@@ -130,11 +132,12 @@ fn compare_all(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) 
     let mut main = gathered.iter().filter(|one| one.is_first).peekable();
     let has_main = main.peek().is_some();
     let is_shared = main.any(|one| !one.before.is_empty() && !one.after.is_empty());
-    // Without a load or a benchmark's times on both sides, the remaining numbers say nothing about the change.
+    // Unless both sides share a primary metric (of a load or a benchmark), the other metrics are not comparable.
     if runs.0 == 0 || runs.1 == 0 || has_main && !is_shared {
         gathered.clear();
     }
-    // A number may be missing after the change without being lost, if not all runs before had it, or if it is only a detail.
+    // A metric that is absent after the change counts as missing only if it is primary and every run before the change
+    // had it.
     gathered.retain(|one| !one.after.is_empty() || one.is_first && one.before.len() == runs.0);
     let (known, new): (Vec<Gathered>, Vec<Gathered>) =
         gathered.into_iter().partition(|one| !one.before.is_empty());
@@ -170,7 +173,7 @@ fn only_after(mut names: Vec<String>) -> Option<Finding> {
     })
 }
 
-/// Lists the first names, and how many more there are.
+/// Joins the first five names, followed by the number of remaining names.
 fn few(mut names: Vec<String>) -> String {
     let more = names.len().saturating_sub(5);
     names.truncate(5);
@@ -200,8 +203,9 @@ fn gather(before: &[&Report], after: &[&Report]) -> Vec<Gathered> {
     gathered
 }
 
-/// Finds the tolerance for a measure. Its own tolerance takes precedence over the general one. The general one does not apply
-/// to failures: a user who accepts times that are 10 % longer does not accept that a tenth of the requests fail.
+/// Returns the tolerance for a measure. A tolerance for the specific measure takes precedence over the general
+/// tolerance. The general tolerance does not apply to the error ratio: accepting 10 % higher latency does not mean
+/// accepting that 10 % of the requests fail.
 fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f64> {
     let last = |of: Option<Measure>| {
         tolerances
@@ -214,7 +218,7 @@ fn tolerance(tolerances: &[Tolerance], measure: Measure) -> Option<f64> {
     Some(tolerance.part)
 }
 
-/// The values of one number in all runs.
+/// The observations of one metric in all runs.
 struct Gathered {
     name: String,
     measure: Measure,
@@ -261,7 +265,8 @@ impl Gathered {
     }
 }
 
-/// Geometric mean of the main times of each run. Only times that every run has are included.
+/// The overall latency: the geometric mean of the primary latency metrics of each run. Includes only metrics that every
+/// run has.
 fn all_times(numbers: &[Gathered], runs: (usize, usize)) -> Option<Gathered> {
     let times: Vec<&Gathered> = numbers
         .iter()

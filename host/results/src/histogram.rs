@@ -1,4 +1,5 @@
-//! Converts histograms for reports: percentiles for readers, and all buckets, so that histograms can be added up.
+//! Converts histograms for reports. A report histogram has percentiles for readers, and all buckets so that it can be
+//! merged.
 
 use std::{borrow::Cow, collections::HashMap};
 
@@ -34,14 +35,14 @@ pub fn histogram(measured: &TimeHistogram) -> report::Histogram {
     }
 }
 
-/// Decodes all buckets. For histograms of other programs, the times may be slightly rounded.
+/// Decodes all buckets. Values in histograms from other programs may be rounded slightly.
 pub fn decoded(times: &report::Histogram) -> anyhow::Result<TimeHistogram> {
     let deflated = STANDARD.decode(&times.hdr_v2_deflate_base64)?;
     Ok(histogram::decode(&deflated)?)
 }
 
-/// Histograms that were decoded before, by their text. Decoding is most of the work of adding one, so the threads that
-/// check reports hand theirs to the one thread that adds them up.
+/// Decoded histograms, keyed by their encoding. Decoding is most of the cost of merging a histogram, so the threads
+/// that validate reports pass their decoded histograms to the single thread that merges them.
 #[derive(Debug, Default)]
 pub(crate) struct Decoded(HashMap<String, TimeHistogram>);
 
@@ -50,14 +51,14 @@ impl Decoded {
         self.0.insert(times.hdr_v2_deflate_base64.clone(), buckets);
     }
 
-    /// Decodes a histogram that was not kept; none if it has no buckets.
+    /// Returns the cached histogram or decodes it; `None` if it has no buckets.
     pub(crate) fn of(&self, times: &report::Histogram) -> Option<Cow<'_, TimeHistogram>> {
         let kept = self.0.get(&times.hdr_v2_deflate_base64).map(Cow::Borrowed);
         kept.or_else(|| decoded(times).ok().map(Cow::Owned))
     }
 }
 
-/// Decodes all buckets, if they can be added to others without loss. The error is a sentence.
+/// Decodes all buckets, and checks that they can be merged without loss. The error is a message for users.
 pub(crate) fn check(times: &report::Histogram) -> Result<TimeHistogram, String> {
     let deflated = STANDARD
         .decode(&times.hdr_v2_deflate_base64)

@@ -1,4 +1,4 @@
-//! A map that keeps its keys in the order in which they were added.
+//! A map that preserves insertion order.
 
 use std::{collections::HashMap, hash::Hash};
 
@@ -9,7 +9,7 @@ pub(crate) struct InOrder<K, V> {
 }
 
 impl<K: Clone + Eq + Hash, V: Default> InOrder<K, V> {
-    /// Index of a key in `entries`. A new key is added, unless there are already `most` keys.
+    /// Returns the index of a key in `entries`. Inserts a new key unless the map already has `max_len` keys.
     pub(crate) fn place(&mut self, key: K, most: usize) -> Option<usize> {
         if let Some(place) = self.places.get(&key) {
             return Some(*place);
@@ -22,7 +22,7 @@ impl<K: Clone + Eq + Hash, V: Default> InOrder<K, V> {
         })
     }
 
-    /// The value of a key; none if the key is new and there are already `most` keys.
+    /// Returns the value of a key; `None` if the key is new and the map already has `max_len` keys.
     pub(crate) fn entry(&mut self, key: K, most: usize) -> Option<&mut V> {
         let place = self.place(key, most)?;
         self.entries.get_mut(place).map(|(_, value)| value)

@@ -1,17 +1,17 @@
-//! Stores the intervals of a run in limited memory: when there are too many, neighbouring ones are joined.
+//! Stores the intervals of a run in bounded memory by merging adjacent intervals when there are too many.
 
 use kperf_report::Interval;
 
 use crate::sum::{add_counts, by_name};
 
-/// Most series in all intervals of a phase together. Each takes about 1.5 KB.
+/// Maximum number of series in all intervals of one phase. Each series takes about 1.5 KB.
 const MOST_SERIES: usize = 2_000;
-/// Most series in all intervals of all phases, because a benchmark may have thousands of phases.
+/// Maximum number of series in all intervals of all phases. A benchmark may have thousands of phases.
 const MOST_SERIES_IN_ALL: usize = 10 * MOST_SERIES;
 
 #[derive(Clone, Debug, Default)]
 pub struct Intervals {
-    /// In the order in which the phases began. Several phases may run at the same time.
+    /// In the order in which the phases started. Phases may run concurrently.
     phases: Vec<PhaseIntervals>,
     series: usize,
 }
@@ -20,9 +20,9 @@ pub struct Intervals {
 struct PhaseIntervals {
     kept: Vec<Interval>,
     series: usize,
-    /// How many measured intervals make up one stored interval.
+    /// Number of measured intervals per stored interval.
     each: u32,
-    /// How many measured intervals are in the last stored interval so far.
+    /// Number of measured intervals in the last stored interval so far.
     in_last: u32,
 }
 
@@ -51,7 +51,7 @@ impl Intervals {
         }
     }
 
-    /// All intervals, sorted by their start.
+    /// Returns all intervals, sorted by start time.
     pub fn into_all(self) -> Vec<Interval> {
         let phases = self.phases.into_iter();
         let mut all: Vec<Interval> = phases.flat_map(|phase| phase.kept).collect();
@@ -83,7 +83,7 @@ impl PhaseIntervals {
         }
     }
 
-    /// Joins each pair of neighbouring intervals.
+    /// Merges each pair of adjacent intervals.
     fn join(&mut self) {
         let is_odd = self.kept.len() % 2 == 1;
         let mut joined: Vec<Interval> = Vec::with_capacity(self.kept.len() / 2 + 1);
@@ -105,7 +105,7 @@ fn join(into: &mut Interval, from: &Interval) {
     let in_flight = from.counters.get("in_flight").copied();
     add_counts(&mut into.counters, &from.counters);
     if let Some(in_flight) = in_flight {
-        // Keep the latest number of requests in flight: it is a state, and must not be added up.
+        // `in_flight` is a gauge: keep the latest value instead of the sum.
         into.counters.insert("in_flight".to_owned(), in_flight);
     }
     into.series = by_name(into.series.iter().chain(&from.series));

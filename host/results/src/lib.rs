@@ -1,19 +1,19 @@
-//! Results: what was measured becomes a report.
+//! Builds, merges, evaluates, compares and prints reports.
 //!
-//! | module | does |
+//! | module | purpose |
 //! | --- | --- |
-//! | [`histogram`] | turns histograms of the engine into those of the report, and back |
-//! | [`measured`] | builds the report from what the load engine and benchmarks measured |
-//! | [`intervals`] | keeps the intervals of a run however long it is |
-//! | [`sum`] | adds up series |
-//! | [`merge`] | adds up the reports of many runners |
-//! | [`threshold`] | judges a report by limits |
-//! | [`answer`] | says what a run comes to, for the exit code and every output |
-//! | [`compare`] | sets runs before a change beside runs after it |
-//! | [`statistics`] | says how far few samples can be trusted |
-//! | [`terminal`] | shows a report to a person |
+//! | [`histogram`] | converts between engine histograms and report histograms |
+//! | [`report_builder`] | builds the report from the measurements of the engine and of benchmarks |
+//! | [`intervals`] | stores the intervals of a run of any length |
+//! | [`aggregate`] | aggregates series |
+//! | [`merge`] | merges the reports of many runners |
+//! | [`threshold`] | parses thresholds and evaluates them on a report |
+//! | [`conclusion`] | determines the overall result of a run, for the exit code and all outputs |
+//! | [`compare`] | detects regressions between runs before and after a change |
+//! | [`statistics`] | computes confidence intervals for small samples |
+//! | [`terminal`] | renders the terminal summary |
 //!
-//! The report's types are in `sdk/report`, where exporters have them too.
+//! The report types are defined in `sdk/report`, which exporters use too.
 
 pub mod answer;
 pub mod compare;

@@ -1,4 +1,4 @@
-//! Builds the report from what was measured.
+//! Builds the report from the measurements of a run.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -15,20 +15,20 @@ use crate::{
     sum::{self, SeriesSum},
 };
 
-/// A phase in the report's format, with findings about it.
+/// A phase in the report's format, with its findings.
 #[derive(Clone, Debug)]
 pub struct MeasuredPhase {
     pub report: report::Phase,
-    /// How far the numbers of the phase can be trusted.
+    /// The load generator's status during the phase.
     pub level: LoadGeneratorStatus,
-    /// The reasons for the level, and why the phase ended early.
+    /// The reasons for the status, and the reason why the phase ended early.
     pub findings: Vec<report::Finding>,
-    /// From each write to each watch that received its change.
+    /// Latency from each write to its event on each watch.
     pub watch_delivery: TimeHistogram,
 }
 
 impl MeasuredPhase {
-    /// Converts the engine's result. `settings` are the names and values that were asked for.
+    /// Converts the engine's result. `settings` are the names and values of the requested settings.
     pub fn new(result: &PhaseResult, settings: &[(String, String)], verdict: &Verdict) -> Self {
         // A failed source is reported below, with the code of its error.
         let judged = verdict.findings.iter();
@@ -72,14 +72,14 @@ impl MeasuredPhase {
         }
     }
 
-    /// Removes findings of the generator's self-check, for a phase whose numbers are not used for any result. The reason for an
-    /// early end is kept.
+    /// Discards the self-check status and findings, for a phase whose metrics do not affect any result. The reason for
+    /// an early end remains.
     pub fn forgive(&mut self) {
         self.level = LoadGeneratorStatus::Ok;
         self.findings.retain(is_early_end);
     }
 
-    /// True for a load, false for the changes that a benchmark made.
+    /// True for a load, false for a benchmark's bulk operation.
     pub fn is_load(&self) -> bool {
         !self.report.is_bulk()
     }
@@ -95,11 +95,11 @@ fn is_early_end(finding: &report::Finding) -> bool {
     finding.code.starts_with(FAILED) || finding.code == AWAY
 }
 
-/// Name of the distribution of times from a write to each watch that received its change.
+/// Name of the distribution of latencies from a write to its event on each watch.
 pub const WATCH_DELIVERY: &str = "watch_delivery";
-/// Prefix of the codes of findings about a failed source.
+/// Prefix of the finding codes for a failed request source.
 pub const FAILED: &str = "plugin/";
-/// Code of the finding that a load ended because its server was unreachable for too long.
+/// Finding code for a load that ended because the server was unreachable for too long.
 pub const AWAY: &str = "target/away";
 
 /// Everything about a run that is not a measurement.
@@ -111,7 +111,7 @@ pub struct RunFacts {
     pub labels: Vec<(String, String)>,
     /// URL of the server: scheme, host, port and path prefix.
     pub server: String,
-    /// Facts about the machine and the target.
+    /// Properties of the machine and the target.
     pub environment: Vec<(String, String)>,
     pub plugins: Vec<report::Plugin>,
     pub start: SystemTime,
@@ -125,13 +125,13 @@ pub struct Results {
     pub objects: Vec<report::ObjectTable>,
     pub documents: Vec<report::Document>,
     pub findings: Vec<report::Finding>,
-    /// None = the total length of the phases.
+    /// Defaults to the total length of the phases.
     pub length: Option<Duration>,
-    /// None = derived from how the phases ended.
+    /// By default derived from how the phases ended.
     pub ended: Option<Ended>,
 }
 
-/// Builds the whole report. Limits are not judged yet.
+/// Builds the report. Thresholds are evaluated later.
 pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> report::Report {
     let of_phases: u64 = phases.iter().map(|phase| phase.report.length_ns).sum();
     let series = sum::by_name(phases.iter().flat_map(|phase| &phase.report.series));
@@ -190,7 +190,7 @@ pub fn report(facts: &RunFacts, phases: &[MeasuredPhase], results: Results) -> r
     }
 }
 
-/// The time from a write to the watches of its resource, in loads that have both.
+/// The latency from a write to its watch events, for loads that both write and watch a resource.
 fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
     let mut times = TimeHistogram::default();
     for phase in phases {
@@ -204,7 +204,7 @@ fn watch_delivery(phases: &[MeasuredPhase]) -> Option<report::Distribution> {
     })
 }
 
-/// A finding if the server ended watches that were to be held longer.
+/// Returns a finding if the server closed watches early.
 fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
     let series = result.series.iter();
     let ended = series.filter_map(|series| series.counters.get(counter::WATCHES_ENDED));
@@ -218,7 +218,7 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
     })
 }
 
-/// A distribution of times. Its quantiles are exact, by nearest rank over all values.
+/// Builds a latency distribution with exact quantiles (nearest-rank method).
 pub fn distribution(
     name: String,
     labels: report::Labels,
@@ -247,8 +247,8 @@ pub fn distribution(
     }
 }
 
-/// A finding if the server rejected the credentials of all requests. Other failed requests are valid results, but in this case
-/// nothing was measured.
+/// Returns a finding if the server rejected every request with 401, or every request with 403. Other failed requests
+/// are valid results, but such a run measured nothing.
 fn all_refused(overall: &report::Series) -> Option<report::Finding> {
     if overall.succeeded > 0 {
         return None;
@@ -271,7 +271,7 @@ fn all_refused(overall: &report::Series) -> Option<report::Finding> {
     Some(report::Finding::warning(code, message))
 }
 
-/// A finding if successful responses were no API responses.
+/// Returns a finding if any 2xx response was not a Kubernetes API response.
 fn foreign_content(overall: &report::Series) -> Option<report::Finding> {
     let types = overall.errors.iter().filter_map(|(key, count)| {
         let (class, media_type) = key.split_once('/')?;
@@ -287,11 +287,11 @@ fn foreign_content(overall: &report::Series) -> Option<report::Finding> {
     Some(report::Finding::warning("target/content-type", message))
 }
 
-/// Share of failed requests from which on the percentiles no longer describe the requested load.
+/// Error ratio at which the percentiles no longer describe the requested load.
 pub(crate) const MANY_FAILED: f64 = 0.01;
 
-/// A finding if many requests failed. Percentiles include only successes and timeouts, so with many other failures they
-/// describe another load than was asked for.
+/// Returns a finding if the error ratio is high. Percentiles include only successes and timeouts, so with many other
+/// failures they do not describe the requested load.
 fn many_failed(overall: &report::Series) -> Option<report::Finding> {
     let share = overall.failed as f64 / overall.sent.max(1) as f64;
     let so = if overall.failed > overall.succeeded {
@@ -308,7 +308,7 @@ fn many_failed(overall: &report::Series) -> Option<report::Finding> {
     })
 }
 
-/// Converts an interval to the report's format. The caller sets its number.
+/// Converts an interval to the report's format. The caller sets its index.
 pub fn interval(measured: &Interval) -> report::Interval {
     let mut counters = counters(&measured.counters);
     counters.insert("in_flight".to_owned(), measured.in_flight);
@@ -422,7 +422,7 @@ fn phase_metrics(result: &PhaseResult) -> Vec<Metric> {
             metrics.push(Metric::new(name, ns as f64 / 1e9, "seconds"));
         }
     }
-    // A benchmark's bulks have no shards, and do not use the connections of loads.
+    // A benchmark's bulk operations have no shards, and do not use the engine's connections.
     if !result.shards.is_empty() {
         metrics.extend(stream_wait_metrics(&result.streams().waits, sent));
     }
@@ -481,7 +481,8 @@ fn named(pairs: &[(String, String)]) -> report::Labels {
     report::labels(pairs.map(|(name, text)| (name.replace('-', "_"), text.clone())))
 }
 
-/// Formats a time as RFC 3339. Later times than the end of the year 9999 cannot be written, and become that.
+/// Formats a timestamp as RFC 3339. Timestamps after the year 9999 are clamped, because the format cannot represent
+/// them.
 pub fn rfc3339(unix_us: u64) -> String {
     let time = i64::try_from(unix_us)
         .ok()

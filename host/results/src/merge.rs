@@ -1,8 +1,8 @@
-//! Merges reports of several runners, shards or days.
+//! Merges the reports of several runners, shards or days.
 //!
-//! Each file is read as a [`Report`], checked, added to the sum and dropped. So the memory needed depends on the size of one
-//! report, not on their number, except for a few numbers per runner. Histograms are added bucket by bucket, so the merged
-//! report is the same as if a single runner had sent all requests.
+//! Each file is parsed as a [`Report`], validated, added to an accumulator and dropped. Memory use therefore depends on
+//! the size of one report and not on the number of reports, apart from a small summary per runner. Histograms are added
+//! bucket by bucket, so the merged report is the same as if a single runner had sent all requests.
 
 mod intervals;
 mod judged;
@@ -31,36 +31,36 @@ pub use self::{
 use self::{profile::Profile, read::Checked, sum::Sum};
 use crate::answer::Circumstances;
 
-/// Most missing runners that are named.
+/// Maximum number of missing runners that are listed by name.
 const NAMED: usize = 100;
 
 #[derive(Clone, Debug, Default)]
 pub struct Options {
-    /// Allow reports of different profiles, with other phases, settings or plugins.
+    /// Allow reports from different profiles, that is, with different phases, settings or plugins.
     pub mixed: bool,
-    /// Keep the data of single exchanges. The memory needed grows with their number.
+    /// Keep the raw per-request data. Memory use grows with the number of requests.
     pub raw_data: bool,
-    /// Id of the merged run; none = derived from the ids of the merged runs.
+    /// ID of the merged run. By default it is derived from the IDs of the input runs.
     pub run_id: Option<String>,
 }
 
 #[derive(Debug)]
 pub struct Merged {
-    /// The merged report. Limits are not judged yet, and numbers of single runners are not included; see [`Merged::judge`].
+    /// The merged report, without evaluated thresholds and per-runner metrics; see [`Merged::evaluate`].
     pub report: Report,
     /// In the order in which the reports were added.
     pub runners: Vec<RunnerLine>,
-    /// What the results of the single runs add to the result of the merged report.
+    /// The effect of the individual runs' results on the result of the merged report.
     pub circumstances: Circumstances,
 }
 
-/// A report that could not be merged. It did not change the reports merged before.
+/// A report that could not be merged. It has no effect on the merged data.
 #[derive(Debug, thiserror::Error)]
 #[error("{name}: {problem}")]
 pub struct Refused {
     /// Name of the file or runner, as given by the caller.
     pub name: String,
-    /// The reason; completes a sentence that starts with the name.
+    /// The reason, which is printed after the name.
     pub problem: anyhow::Error,
 }
 
@@ -68,9 +68,9 @@ pub struct Refused {
 #[derive(Default)]
 pub struct Merger {
     options: Options,
-    /// The profile of the first report, which all others must have.
+    /// The profile of the first report, which all other reports must match.
     profile: Option<Profile>,
-    /// Ids of the merged runs, each with the name of its runner.
+    /// IDs of the merged runs, each with the name of its runner.
     runs: HashMap<String, String>,
     sum: Sum,
     absent: Vec<Finding>,
@@ -90,13 +90,13 @@ impl Merger {
         self.sum.runners.len() as u64
     }
 
-    /// Adds a report as written by the `json` exporter, plain or compressed with gzip. `runner` is its name in messages and in
-    /// the result.
+    /// Adds a report in the format of the `json` exporter, plain or compressed with gzip. `runner` identifies the
+    /// report in messages and in the result.
     ///
     /// # Errors
     ///
-    /// The report is damaged, has another version or profile, or was already added. It changes nothing: to go on without it,
-    /// call [`Merger::skip`].
+    /// Fails if the report is corrupt, has a different version or profile, or was already added. The merged data is
+    /// unchanged; call [`Merger::skip`] to continue without the report.
     pub fn add(&mut self, runner: &str, file: &[u8]) -> Result<(), Refused> {
         self.add_read(runner, read::report(file))
     }
@@ -119,7 +119,8 @@ impl Merger {
         })
     }
 
-    /// Records the id of a run, and of the runs that it was merged from. Fails if one of them was already added.
+    /// Records the ID of a run, and the IDs of the runs that it was merged from. Fails if any of them was already
+    /// added.
     fn note_runs(&mut self, runner: &str, report: &Report) -> anyhow::Result<()> {
         let lines = report.metrics.iter().filter(|one| one.name == line::SENT);
         let merged = lines.filter_map(|line| line.labels.get("run"));
@@ -132,7 +133,7 @@ impl Merger {
         Ok(())
     }
 
-    /// Adds a finding that a report was left out.
+    /// Adds a finding that a report was skipped.
     pub fn skip(&mut self, refused: &Refused) {
         self.absent(&refused.name, &format!("left out: {}", refused.problem));
     }
@@ -146,7 +147,7 @@ impl Merger {
         }
     }
 
-    /// Returns the merged report; none if no report was added.
+    /// Returns the merged report; `None` if no report was added.
     pub fn finish(mut self) -> Option<Merged> {
         if self.unnamed > 0 {
             let more = format!("and {} more are missing", self.unnamed);

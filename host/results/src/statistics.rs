@@ -1,19 +1,19 @@
-//! Statistics of a few samples, with confidence intervals.
+//! Confidence intervals for small samples, based on Student's t distribution.
 
 use serde::{Deserialize, Serialize};
 
-/// Mean of the samples of one metric, with its uncertainty.
+/// The sample mean of one metric, with its confidence interval.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Estimate {
     pub samples: u64,
     pub mean: f64,
-    /// Half the width of the 95 % confidence interval of the mean; missing for a single sample.
+    /// Half-width of the 95 % confidence interval of the mean; `None` for a single sample.
     pub ci95: Option<f64>,
     pub min: f64,
     pub max: f64,
 }
 
-/// Estimates the mean; none if there are no samples.
+/// Estimates the mean; `None` if there are no samples.
 pub fn estimate(samples: &[f64]) -> Option<Estimate> {
     let (mean, variance) = mean_and_error(samples)?;
     let ci95 = variance.map(|variance| student_t(samples.len() - 1, 0.025) * variance.sqrt());
@@ -26,23 +26,23 @@ pub fn estimate(samples: &[f64]) -> Option<Estimate> {
     })
 }
 
-/// Difference between the mean of some samples and a fraction of the mean of others.
+/// The difference between the mean of one sample and a multiple of the mean of another.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Difference {
-    /// Mean of the first samples minus `part` times the mean of the second.
+    /// Mean of the first sample minus `factor` times the mean of the second.
     pub value: f64,
-    /// Half the width of the 95 % confidence interval (Welch); missing if one side has a single sample.
+    /// Half-width of the 95 % confidence interval (Welch); `None` if either sample has a single value.
     pub ci95: Option<f64>,
 }
 
 impl Difference {
-    /// True if zero is outside the confidence interval, so that the sign is certain; none without an interval.
+    /// True if the confidence interval excludes zero; `None` without an interval.
     pub fn is_certain(&self) -> Option<bool> {
         self.ci95.map(|half| self.value.abs() > half)
     }
 }
 
-/// Mean of `a` minus `part` times the mean of `b`. None if either has no samples.
+/// Mean of `a` minus `factor` times the mean of `b`; `None` if either is empty.
 pub fn difference(a: &[f64], b: &[f64], part: f64) -> Option<Difference> {
     let (mean_a, _) = mean_and_error(a)?;
     let (mean_b, _) = mean_and_error(b)?;
@@ -53,8 +53,8 @@ pub fn difference(a: &[f64], b: &[f64], part: f64) -> Option<Difference> {
     })
 }
 
-/// Standard error and degrees of freedom of [`difference`], after Welch and Satterthwaite. The degrees are rounded down, which
-/// can only make the interval wider. None if one side has fewer than two samples.
+/// Standard error and degrees of freedom of [`mean_difference`], by the Welch-Satterthwaite equation. The degrees of
+/// freedom are rounded down, which can only widen the interval. `None` if either sample has fewer than two values.
 pub fn welch(a: &[f64], b: &[f64], part: f64) -> Option<(f64, usize)> {
     let (_, of_a) = mean_and_error(a)?;
     let (_, of_b) = mean_and_error(b)?;
@@ -68,7 +68,7 @@ pub fn welch(a: &[f64], b: &[f64], part: f64) -> Option<(f64, usize)> {
     Some((sum.sqrt(), (degrees as usize).max(1)))
 }
 
-/// Mean of the samples, and the variance of that mean, if there are at least two samples.
+/// The sample mean and, with at least two values, the variance of the mean (the squared standard error).
 fn mean_and_error(samples: &[f64]) -> Option<(f64, Option<f64>)> {
     if samples.is_empty() {
         return None;
@@ -82,11 +82,11 @@ fn mean_and_error(samples: &[f64]) -> Option<(f64, Option<f64>)> {
     Some((mean, variance))
 }
 
-/// With more degrees of freedom, the normal distribution gives the same printed digits.
+/// Above this many degrees of freedom, the t distribution equals the normal distribution to the printed precision.
 const MOST_DEGREES: usize = 10_000;
 
-/// Probability that Student's t distribution exceeds `t`, for at least one degree of freedom (Abramowitz and Stegun, Handbook
-/// of Mathematical Functions, 26.7.3 and 26.7.4).
+/// Survival function of Student's t distribution: P(T > `t`), for at least one degree of freedom (Abramowitz and
+/// Stegun, Handbook of Mathematical Functions, 26.7.3 and 26.7.4).
 pub fn share_above(t: f64, degrees: usize) -> f64 {
     let degrees = degrees.min(MOST_DEGREES);
     let angle = (t.abs() / (degrees as f64).sqrt()).atan();
@@ -111,7 +111,7 @@ pub fn share_above(t: f64, degrees: usize) -> f64 {
     if t < 0.0 { 1.0 - above } else { above }
 }
 
-/// The value that Student's t distribution exceeds with the probability `above`, which must be below a half.
+/// One-sided critical value of Student's t distribution: the `t` with P(T > t) = `alpha`. `alpha` must be below 0.5.
 pub fn student_t(degrees: usize, above: f64) -> f64 {
     let (mut low, mut high) = (0.0, 1.0);
     while share_above(high, degrees) > above && high < 1e9 {

@@ -1,4 +1,4 @@
-//! Adds up series and their histograms.
+//! Aggregates series and their histograms.
 
 use std::mem;
 
@@ -10,10 +10,10 @@ use crate::{
     in_order::InOrder,
 };
 
-/// Most distinct series in a sum; the rest is counted under [`OTHER`].
+/// Maximum number of distinct series in a sum; further series are counted under [`OTHER`].
 const MOST_SERIES: usize = 20_000;
 const OTHER: &str = "other";
-/// Most distinct errors or counters in a sum; the rest is counted under [`OTHER_ERRORS`].
+/// Maximum number of distinct error classes or counters in a sum; further keys are counted under [`OTHER_ERRORS`].
 const MOST_COUNTS: usize = 1_000;
 const OTHER_ERRORS: &str = "unknown/other";
 
@@ -33,7 +33,7 @@ impl SeriesSum {
         sum
     }
 
-    /// Adds up all given series.
+    /// Returns the sum of the given series.
     pub fn of<'a>(name: &str, all: impl IntoIterator<Item = &'a Series>) -> Series {
         let mut sum = Self::new(name);
         all.into_iter().for_each(|series| sum.add(series));
@@ -173,7 +173,7 @@ pub(crate) fn add_counts(into: &mut Counts, from: &Counts) {
 pub(crate) struct SumsByName(InOrder<(String, Labels), SeriesSum>);
 
 impl SumsByName {
-    /// Adds series. Returns the index of the sum that each was added to.
+    /// Adds series. Returns, for each series, the index of the sum that it was added to.
     pub(crate) fn add<'a>(
         &mut self,
         all: impl IntoIterator<Item = &'a Series>,
@@ -205,7 +205,7 @@ impl SumsByName {
     }
 }
 
-/// Adds up series with the same name and labels, in order of their first occurrence.
+/// Sums series with the same name and labels, in order of their first occurrence.
 pub fn by_name<'a>(all: impl IntoIterator<Item = &'a Series>) -> Vec<Series> {
     let mut sums = SumsByName::default();
     sums.add(all, &Decoded::default());

@@ -1,10 +1,10 @@
-//! The summary in the terminal at the end of a run.
+//! The summary that is printed in the terminal at the end of a run.
 //!
-//! The answer comes first, then the numbers that people compare, then the rest, on at most two screens. The full numbers are in
-//! the report.
+//! The result comes first, then the main metrics, then the details, on at most two screens. The report has the complete
+//! data.
 //!
-//! Plugins, servers and report files may contain any names and texts. They are shown after this program's own words, or
-//! indented, so that a metric called `verdict` cannot be mistaken for the verdict.
+//! Names and texts from plugins, servers and report files are untrusted. They are always indented or printed after a
+//! label, so that a metric called `threshold` cannot be mistaken for a threshold result.
 
 mod answer;
 mod loads;
@@ -18,9 +18,9 @@ use std::collections::BTreeMap;
 use kperf_report as report;
 use kperf_text::{Amount, Page, time};
 
-/// Shown before all numbers of a simulated server.
+/// Printed before any metrics of a simulated server.
 pub const SIMULATED: &str = "target         the simulator: no number here is one of a real server";
-/// Most lines of the summary, which makes two screens.
+/// Maximum number of lines in the summary: two screens.
 const MAX_LINES: usize = 80;
 const MAX_METRICS: usize = 12;
 const MAX_METRICS_OF_NAME: usize = 4;
@@ -30,7 +30,7 @@ const MAX_TABLES_OF_DISTRIBUTIONS: usize = 3;
 /// A function that writes one block of the summary, or nothing.
 type Write = fn(&report::Report, &mut Page);
 
-/// Writes the summary. Lines have at most about 100 columns, unless names are longer.
+/// Renders the summary. Lines have at most about 100 columns, unless they contain long names.
 pub fn render(report: &report::Report) -> String {
     let blocks: [(&str, Write); 8] = [
         ("", write_target),
@@ -71,7 +71,7 @@ fn write_target(report: &report::Report, out: &mut Page) {
     }
 }
 
-/// Writes how many rows are not shown.
+/// Writes the number of rows that are not shown, if there are any.
 fn write_more(rows: usize, shown: usize, what: &str, out: &mut Page) {
     if let Some(more @ 1..) = rows.checked_sub(shown) {
         writeln!(out, "  {more} more {what} in the report");
@@ -80,7 +80,7 @@ fn write_more(rows: usize, shown: usize, what: &str, out: &mut Page) {
 
 /// Writes one table for each set of labels.
 fn write_distributions(report: &report::Report, out: &mut Page) {
-    // Skip distributions without objects, and those for only a part of the objects.
+    // Skip empty distributions, and distributions that cover only a subset of the objects.
     let all: Vec<&report::Distribution> = report
         .distributions
         .iter()
@@ -150,12 +150,12 @@ fn write_times(name: &str, width: usize, of: &report::Distribution, out: &mut Pa
     );
 }
 
-/// True if a distribution or metric covers only a part of the objects.
+/// True if a distribution or metric covers only a subset of the objects.
 fn is_of_set(labels: &report::Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
-/// Writes the remaining metrics: not those of loads, servers and runners, which have their own blocks, and not those of limits.
+/// Writes the metrics that no other block shows, that is, all except those of loads, servers, runners and thresholds.
 fn write_metrics(report: &report::Report, out: &mut Page) {
     let all: Vec<&report::Metric> = report
         .metrics
@@ -193,7 +193,7 @@ fn write_metrics(report: &report::Report, out: &mut Page) {
     writeln!(out);
 }
 
-/// A name from outside this program at the start of a line, indented so that it cannot be mistaken for a heading.
+/// Indents an untrusted name at the start of a line, so that it cannot be mistaken for a heading.
 fn indented(name: &str) -> String {
     format!("  {name}")
 }
@@ -204,7 +204,7 @@ fn width<'a>(names: impl Iterator<Item = &'a str>) -> usize {
     widest.unwrap_or(0).clamp(16, 42)
 }
 
-/// Labels as ` {a=b, c=d}`; empty if there are none.
+/// Formats labels as ` {a=b, c=d}`; empty if there are none.
 pub(crate) fn in_brackets(labels: &report::Labels) -> String {
     let labels: Vec<String> = labels
         .iter()
@@ -218,7 +218,7 @@ pub(crate) fn in_brackets(labels: &report::Labels) -> String {
     }
 }
 
-/// Formats a number whose label already says what it measures. The unit is shown only if it has a prefix, as in `12ms`.
+/// Formats a value whose label already implies the unit. The unit is shown only if it is scaled, as in `12ms`.
 pub fn in_unit(value: f64, unit: &str) -> String {
     with_prefix(Amount::new(value, unit), unit)
 }
@@ -235,7 +235,7 @@ fn number(value: f64) -> String {
     in_unit(value, "")
 }
 
-/// One column for each quantile.
+/// Formats one column for each quantile.
 fn quantiles(histogram: &report::Histogram, wanted: &[f64]) -> String {
     let column = |q: &f64| {
         let shown = histogram

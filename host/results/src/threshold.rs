@@ -1,24 +1,25 @@
-//! Limits on results, such as `pod_startup p99 <= 5s`, `errors ratio <= 0.1%` or `achieved_rate >= 950`.
+//! Thresholds: pass/fail criteria such as `pod_startup p99 <= 5s`, `errors ratio <= 0.1%` or `achieved_rate >= 950`.
 //!
-//! A limit on something that was not measured is not kept, so a run without measurements passes no limit. NaN, as from 0/0,
-//! counts as not measured. Infinity counts as measured, and exceeds any limit. Limits on times are not kept if most requests
-//! failed, because failures have no time. Arrivals that were never sent count as errors, and as slower than any percentile.
-//! Limits on the times of objects are not kept if most objects have no time.
+//! - A threshold on a metric with no samples does not pass, so a run without measurements passes no threshold.
+//! - NaN, as from 0/0, counts as no sample. Infinity counts as a sample, and exceeds any limit.
+//! - A latency threshold does not pass if most requests failed, because failed requests have no latency.
+//! - Scheduled requests that were never sent count as errors, and as slower than any percentile.
+//! - A threshold on object latencies does not pass if most objects have no measured latency.
 //!
 //! ```text
-//! LIMIT     = SUBJECT [STATISTIC] COMPARISON NUMBER[UNIT]
-//! SUBJECT   = [NAME[LABELS]] response | [NAME[LABELS]] service     times of requests; all of them without a name
+//! THRESHOLD = SUBJECT [STATISTIC] OPERATOR NUMBER[UNIT]
+//! SUBJECT   = [NAME[LABELS]] response | [NAME[LABELS]] service     request latency; of all requests without a name
 //!           | [NAME[LABELS]] errors                                failed requests
 //!           | NAME[LABELS]                                         a distribution, a metric, or a counter
 //! NAME      = word | "any text"
 //! LABELS    = {key="value", …}
-//! STATISTIC = p50 … p99.99 | min | max | mean | count | missing    of times
+//! STATISTIC = p50 … p99.99 | min | max | mean | count | missing    of latencies
 //!           | ratio | count                                        of errors
-//! COMPARISON = <= | < | >= | > | ==
+//! OPERATOR  = <= | < | >= | > | ==
 //! UNIT      = ns | us | ms | s | m | h | %
 //! ```
 //!
-//! If several distributions, series or metrics match, the worst measured value decides.
+//! If several distributions, series or metrics match, the worst value is used.
 
 use kperf_load::result::counter;
 use kperf_report::{Distribution, Histogram, Phase, Report, Series, Threshold};
@@ -70,7 +71,7 @@ pub const OF_LOADS: [&str; 30] = [
     counter::GIVEN_UP,
 ];
 
-/// A parsed limit.
+/// A parsed threshold expression.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ThresholdSpec {
     expression: String,
@@ -86,7 +87,7 @@ pub struct ThresholdSpec {
 enum Subject {
     Times(Selector, Clock),
     Errors(Selector),
-    /// A distribution, metric or counter; the first that the report has with this name.
+    /// A distribution, metric or counter: the first of these that the report has under this name.
     Named(Selector),
 }
 
@@ -145,18 +146,18 @@ impl ThresholdSpec {
         parse::spec(expression, false)
     }
 
-    /// Parses a limit, or just a value to measure, such as `response p99`. In that case every value is within the limit, and if
-    /// several match, the largest counts.
+    /// Parses a threshold, or an expression without a comparison, such as `response p99`. Every value passes such an
+    /// expression, and the largest of several matching values is used.
     pub fn parse_or_measure(expression: &str) -> Result<Self, ParseError> {
         parse::spec(expression, true)
     }
 
-    /// The text of the limit as the user wrote it.
+    /// The expression as the user wrote it.
     pub fn expression(&self) -> &str {
         &self.expression
     }
 
-    /// True if this is a limit on one of the server's own metrics.
+    /// True if the threshold refers to a server-side metric.
     pub fn is_of_server(&self) -> bool {
         let Subject::Named(Selector {
             name: Some(name), ..
@@ -167,7 +168,8 @@ impl ThresholdSpec {
         name.starts_with("server_") || name.starts_with("server-")
     }
 
-    /// True if this is a limit on loads, not on the server's own metrics or on a benchmark's objects.
+    /// True if the threshold refers to a metric of a load, rather than to a server-side metric or a benchmark's
+    /// objects.
     pub fn is_of_loads(&self) -> bool {
         match &self.subject {
             Subject::Times(..) | Subject::Errors(_) => true,
@@ -175,8 +177,8 @@ impl ThresholdSpec {
         }
     }
 
-    /// The name that the limit refers to, if loads have no metric or counter with that name. The limit could then never be
-    /// kept.
+    /// Returns the name that the threshold refers to if loads have no such metric or counter. The threshold could then
+    /// never pass in a load test.
     pub fn unknown_to_loads(&self) -> Option<&str> {
         let Subject::Named(Selector {
             name: Some(name), ..
@@ -193,13 +195,13 @@ impl ThresholdSpec {
         (!is_known).then_some(name)
     }
 
-    /// The unit of the limit, if values in `unit` cannot be converted to it.
+    /// Returns the threshold's unit if values in `unit` cannot be converted to it.
     pub fn unlike(&self, unit: &str) -> Option<&'static str> {
         let is_same = self.unit.parts(unit).is_some();
         (!is_same).then(|| self.unit.word())
     }
 
-    /// True if `one` exceeds the limit by more than `other` does.
+    /// True if `value` is worse than `other` with respect to the limit.
     pub fn is_worse(&self, one: f64, other: f64) -> bool {
         self.comparison.is_worse(one, other, self.limit)
     }
@@ -251,9 +253,9 @@ impl ThresholdSpec {
         }
     }
 
-    /// Returns the reason if too many requests or objects have no time, so that the limit cannot be judged.
+    /// Returns the reason why the threshold cannot pass, if too many requests or objects have no latency sample.
     fn unknown_times(&self, whole: &Report) -> Option<String> {
-        // A limit on p99 ignores the slowest 1 %, so that many times may be unknown.
+        // A threshold on p99 ignores the slowest 1 %, so up to 1 % of the samples may be missing.
         let room = match self.statistic {
             // Floating-point numbers are not exact: 1 - 0.9 is a little less than 0.1.
             Statistic::Quantile(q) => 1.0 - q + 1e-9,
@@ -286,7 +288,7 @@ impl ThresholdSpec {
         ))
     }
 
-    /// All values that the limit applies to.
+    /// All values that the threshold applies to.
     fn measured(&self, whole: &Report) -> Vec<Measured> {
         match &self.subject {
             Subject::Times(selector, clock) => selector
@@ -329,7 +331,7 @@ impl ThresholdSpec {
             Statistic::Min => times.min_ns as f64,
             Statistic::Max => times.max_ns as f64,
             Statistic::Mean => times.mean_ns,
-            // The parser rejects these statistics for times.
+            // The parser rejects these statistics for latencies.
             Statistic::Count | Statistic::Missing | Statistic::Ratio | Statistic::Value => {
                 return None;
             }
@@ -337,8 +339,8 @@ impl ThresholdSpec {
         Some(Measured::seconds(ns))
     }
 
-    /// Errors of a series. `never_sent` is the share of arrivals that were never sent, in all phases with this series. It is
-    /// unknown which series they would have belonged to, so the same share is assumed for each.
+    /// The error count or ratio of a series. `never_sent` is the fraction of the scheduled requests that were never
+    /// sent, in all phases with this series. Their series is unknown, so the same fraction is assumed for each series.
     fn of_errors(&self, series: &Series, never_sent: f64) -> Option<Measured> {
         let arrivals = series.sent as f64 / (1.0 - never_sent);
         let errors = series.failed as f64 + (arrivals - series.sent as f64);
@@ -352,8 +354,8 @@ impl ThresholdSpec {
     }
 }
 
-/// Returns a reason if most objects of a distribution have no time. A few missing times are normal: if an object is very fast,
-/// its start and end are reported together.
+/// Returns a reason if most objects of a distribution have no measured latency. A few missing samples are normal: the
+/// start and end of a very fast object are reported together.
 fn without_times<'a>(mut all: impl Iterator<Item = &'a Distribution>) -> Option<String> {
     let count = |one: &Distribution| one.times.count + one.missing;
     let found = all.find(|one| one.missing > one.times.count)?;
@@ -364,11 +366,11 @@ fn without_times<'a>(mut all: impl Iterator<Item = &'a Distribution>) -> Option<
     ))
 }
 
-/// Share of arrivals that were never sent in the phases with one of these series, because the server was too slow or gone.
-/// Always below 1; a very small share counts as 0.
+/// Fraction of the scheduled requests that were never sent because the server was too slow or unreachable, in the
+/// phases with any of these series. Always below 1; a very small fraction counts as 0.
 fn never_sent_share(whole: &Report, series: &[&Series]) -> f64 {
-    /// Up to this share is dropped at the end of a phase if the load generator's machine is busy, so it says nothing about the
-    /// server.
+    /// Up to this fraction may be dropped at the end of a phase if the load generator's machine is busy, so it is not
+    /// attributed to the server.
     const FEW: f64 = 0.01;
     let is_in = |phase: &Phase, one: &Series| {
         let mut own = phase.series.iter();
@@ -386,7 +388,7 @@ fn never_sent_share(whole: &Report, series: &[&Series]) -> f64 {
     if share > FEW && sent > 0 { share } else { 0.0 }
 }
 
-/// Judges all limits, in their order.
+/// Evaluates the thresholds, in order.
 pub fn evaluate(whole: &Report, specs: &[ThresholdSpec]) -> Vec<Threshold> {
     specs.iter().map(|spec| spec.judge(whole)).collect()
 }
@@ -411,7 +413,7 @@ impl Comparison {
         }
     }
 
-    /// True if `one` exceeds the limit by more than `other` does.
+    /// True if `value` is worse than `other` with respect to `limit`.
     fn is_worse(self, one: f64, other: f64, limit: f64) -> bool {
         match self {
             Self::AtMost | Self::Below => one > other,
@@ -421,7 +423,7 @@ impl Comparison {
     }
 }
 
-/// The quantile as written in the report, where it may be exact. If the report does not have it, computed from the histogram.
+/// Returns the quantile stored in the report, which may be exact. Otherwise computes it from the histogram.
 fn quantile_ns(times: &Histogram, q: f64) -> Option<u64> {
     times.quantile_ns(q).or_else(|| {
         let whole = histogram::decoded(times).ok()?;

@@ -1,4 +1,4 @@
-//! Tests that merged reports are the same as a single report of all requests, and that damaged reports are rejected.
+//! Tests that merged reports equal a single report of all requests, and that corrupt reports are rejected.
 
 #![allow(
     clippy::unwrap_used,
@@ -52,7 +52,7 @@ fn merge(documents: &[Value]) -> Merged {
     merger.finish().unwrap()
 }
 
-/// Merges documents, of which the last must be rejected; returns the reason.
+/// Merges documents, expects the last one to be rejected, and returns the reason.
 fn refused(documents: &[Value]) -> String {
     let mut merger = Merger::new(Options::default());
     let (last, before) = documents.split_last().unwrap();
@@ -67,7 +67,7 @@ fn refused(documents: &[Value]) -> String {
     error.problem.to_string()
 }
 
-/// Checks that two merged reports have the same measurements, whatever their runners and the order of their series.
+/// Asserts that two merged reports have the same measurements, regardless of their runners.
 #[track_caller]
 fn same_measurements(one: &Merged, other: &Merged) {
     let (one, other) = (&one.report, &other.report);
@@ -523,7 +523,7 @@ fn a_run_that_was_cut_short_still_counts() {
     assert!(why.starts_with("ran other phases"), "{why}");
 }
 
-/// A damaged document leads to an error or a valid document, never to a panic, and never to a partly added document.
+/// A corrupt document is either rejected or still valid. It never causes a panic, and is never added partially.
 #[test]
 fn damaged_documents_add_nothing() {
     let mut random = Random::new(15);

@@ -1,9 +1,9 @@
 //! Measures the cost of a request that comes from a WebAssembly component.
 //!
-//! `next/N` asks a real generator (Rust, 56-byte paths with a random number) for N requests; criterion's throughput is in
-//! requests. `native/N` runs the same loop without a component. Their difference, divided by N, is the cost of the sandbox per
-//! request. `next/0` is the cost of a call alone. From N = 64 on, `next/N` hardly gets cheaper per request, so larger batches
-//! gain nothing.
+//! `next/N` requests a batch of N from a real generator (Rust, 56-byte paths with a random number); criterion's
+//! throughput is in requests. `native/N` runs the same loop without a component. Their difference, divided by N, is the
+//! sandbox overhead per request. `next/0` is the cost of the call alone. Above N = 64 the cost per request barely
+//! falls, so larger batches bring no benefit.
 //!
 //! `load` measures start-up: `cached` reads compiled code, `compiled` compiles it.
 //!

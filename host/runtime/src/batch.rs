@@ -1,4 +1,4 @@
-//! Converts a plugin's batch of requests to a checked [`Batch`], and outcomes to the plugin's types.
+//! Converts a plugin's request batch to a validated [`Batch`], and outcomes to their WIT type.
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue};
@@ -11,7 +11,7 @@ use crate::{
     v0_1::kperf::workload::requests::{self as wit, Column},
 };
 
-/// Converts and checks a batch. Columns are moved, not copied.
+/// Converts and validates a batch. Columns are moved, not copied.
 pub(crate) fn read(
     from: wit::Batch,
     asked: u32,
@@ -38,7 +38,7 @@ pub(crate) fn read(
         )));
     }
     if !batch.path_len.is_empty() {
-        // Only the first character is checked here; the rest of a path is checked when the request is made.
+        // Only the first character is checked here; the rest of the path is checked when the request is built.
         let is_relative = |row: &kperf_request::Row| {
             !row.path.is_empty() && batch.arena.get(row.path.start) != Some(&b'/')
         };
@@ -148,7 +148,7 @@ fn read_extra(batch: &mut Batch, column: Column, templates: &[Template]) -> Resu
 /// of its body or response.
 const TEMPLATES_OWN: [&str; 4] = ["accept", "accept-encoding", "content-type", "user-agent"];
 
-/// Converts outcomes to the plugin's type. Columns are moved, not copied.
+/// Converts outcomes to their WIT type. Columns are moved, not copied.
 pub(crate) fn told(outcomes: Outcomes) -> wit::Outcomes {
     let failures = outcomes.failure;
     let extra = if failures.iter().all(|class| class.is_empty()) {
@@ -173,7 +173,8 @@ pub(crate) fn told(outcomes: Outcomes) -> wit::Outcomes {
     }
 }
 
-/// Checks arrival times. They must ascend over all calls, and stay below 2^53, as some languages have no larger exact integers.
+/// Validates arrival times. They must not decrease, even across calls, and must stay below 2^53, because some languages
+/// cannot represent larger integers exactly.
 pub(crate) fn check_schedule(offsets: &[u64], limit: u32, last: Option<u64>) -> Result<(), String> {
     if offsets.len() > limit as usize {
         return Err(format!(

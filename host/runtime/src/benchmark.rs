@@ -1,10 +1,10 @@
-//! An instance of a benchmark plugin: sequential code that calls the host, where each call may take any time.
+//! Runs a benchmark plugin: sequential code whose host calls may take arbitrarily long.
 //!
-//! The plugin is suspended while the host works. It is ended if it computes for too long between two calls of the host
-//! ([`Limits::benchmark_compute`](crate::Limits::benchmark_compute), counted in epochs), or if the caller drops the future of
-//! the run.
+//! The plugin is suspended during a host call. It is terminated if it computes for too long between two host calls
+//! ([`Limits::benchmark_compute`](crate::Limits::benchmark_compute), counted in epochs), or if the caller drops the
+//! future of the run.
 //!
-//! Each interface that a benchmark imports has a file here, with the trait that a host implements for it.
+//! Each interface that a benchmark imports has a submodule, which defines the trait that a host implements for it.
 
 use std::sync::{
     Arc,
@@ -67,14 +67,14 @@ pub(crate) fn add_to_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> 
 
 pub(crate) struct BenchmarkState {
     host: Arc<dyn BenchmarkHost>,
-    /// Epochs that began while the plugin was computing, since it last called the host or slept.
+    /// Epochs that the plugin has spent computing since its last host call or sleep.
     pub(crate) epochs_computing: Arc<AtomicU64>,
 }
 
 impl Plugin {
-    /// Runs the benchmark to its end. `config` must come from [`Plugin::resolve_config`].
+    /// Runs the benchmark to completion. `config` must come from [`Plugin::resolve_config`].
     ///
-    /// Must be called within a tokio runtime with time enabled. Dropping the future ends the plugin at once.
+    /// Must be called within a tokio runtime with time enabled. Dropping the future terminates the plugin immediately.
     pub async fn run_benchmark(
         self: &Arc<Self>,
         context: RunContext,

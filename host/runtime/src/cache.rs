@@ -1,8 +1,8 @@
-//! Cache of compiled plugins on disk, so that a plugin is compiled only once per host version and machine.
+//! On-disk compilation cache, so that a plugin is compiled only once per host version and machine.
 //!
-//! The key of an entry consists of the component's digest and a hash of everything that the compiled code depends on. If an
-//! entry belongs to another user, can be accessed by others, has a wrong digest or is a link, the plugin is compiled again.
-//! Entries are written atomically, and errors here never end a run.
+//! The cache key consists of the component's digest and a hash of everything that the compiled code depends on. An
+//! entry that is owned by another user, is accessible to other users, has the wrong digest or is a symlink is a cache
+//! miss. Entries are written atomically, and cache errors never fail a run.
 #![allow(
     unsafe_code,
     reason = "loading compiled code is unsafe by nature; the argument stands at the call"
@@ -22,14 +22,14 @@ use wasmtime::{Engine, component::Component};
 
 use crate::inspect::hex;
 
-/// The first bytes of an entry. The number must rise when the layout changes.
+/// Magic bytes at the start of an entry. Increment the version when the layout changes.
 const MAGIC: &[u8; 16] = b"kperf-code-v001\n";
-/// The first bytes of an entry of any version.
+/// The prefix of [`MAGIC`] that all versions share.
 const MAGIC_OF_ALL: &[u8] = b"kperf-code-v";
 const DIGEST_BYTES: usize = 32;
 const COMPATIBILITY_CHARS: usize = 32;
 const EXTENSION: &str = "code";
-/// Largest size of all entries together.
+/// Maximum total size of all entries.
 const MAX_BYTES: u64 = 1 << 30;
 
 pub(crate) struct Cache {
@@ -39,7 +39,7 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// Opens or creates the directory. `None`, with a line in the log, if other users can read or change it.
+    /// Opens or creates the cache directory. Logs a warning and returns `None` if other users can read or modify it.
     pub(crate) fn open(directory: PathBuf, engine: &Engine) -> Option<Self> {
         let result = DirBuilder::new()
             .recursive(true)
@@ -119,9 +119,9 @@ impl Cache {
     }
 }
 
-/// Removes the oldest entries of a cache until all together have at most `max_bytes`, but never removes `keep`. Other files in
-/// the folder belong to the user: they are kept and not counted. `is_name` recognises entries by their name; `is_entry` checks
-/// the content of those to be removed.
+/// Evicts the oldest cache entries until their total size is at most `max_bytes`, but never evicts `keep`. Other files
+/// in the directory belong to the user and are neither removed nor counted. `is_entry_name` recognises entries by file
+/// name; `is_entry` checks the content of a file before it is removed.
 pub fn remove_oldest(
     folder: &Path,
     keep: &Path,
@@ -136,7 +136,7 @@ pub fn remove_oldest(
         .flatten()
         .filter(|entry| entry.file_name().to_str().is_some_and(&is_name))
         .filter_map(|entry| {
-            // `DirEntry::metadata` does not follow links, so links are never removed.
+            // `DirEntry::metadata` does not follow symlinks, so symlinks are never removed.
             let found = entry.metadata().ok().filter(fs::Metadata::is_file)?;
             Some((found.modified().ok()?, found.len(), entry.path()))
         })
@@ -153,7 +153,7 @@ pub fn remove_oldest(
     }
 }
 
-/// True for file names as [`Cache::path`] makes them.
+/// True if `name` has the format that [`Cache::path`] produces.
 fn is_name(name: &str) -> bool {
     let parts = name
         .strip_suffix(EXTENSION)
@@ -167,7 +167,7 @@ fn is_name(name: &str) -> bool {
     })
 }
 
-/// True if the file begins like an entry, of this or any other version.
+/// True if the file starts with the magic bytes of any version.
 fn is_entry(path: &Path) -> bool {
     let mut start = [0; MAGIC_OF_ALL.len()];
     open_entry(path).is_ok_and(|mut file| file.read_exact(&mut start).is_ok())
@@ -176,13 +176,13 @@ fn is_entry(path: &Path) -> bool {
 
 /// Loads compiled code. `code` must come from [`crate::engine::compile`], run in this process or a child, or from the cache.
 pub(crate) fn load_code(engine: &Engine, code: &[u8]) -> wasmtime::Result<Component> {
-    // SAFETY: wasmtime requires unchanged bytes that it produced itself. There are three possible sources. First, code compiled
-    // in this process. Second, code compiled by a child process: it runs this same program, was started by this process, and
-    // answers through a private pipe. Third, an entry of the cache: only `store` writes this format; the entry is a regular
-    // file, opened without following a link; only the user running this process (or root) can write to it and its directory;
-    // and its digest matches, so it is complete. The bytes used here are the ones that were checked, not read again. An
-    // attacker who could forge them could already run code as this user. wasmtime itself rejects code of another version,
-    // machine or configuration.
+    // SAFETY: wasmtime requires unmodified bytes that it produced itself. There are three possible sources. First, code
+    // compiled in this process. Second, code compiled by a child process: it runs this same program, was started by
+    // this process, and returns the code through a private pipe. Third, a cache entry: only `store` writes this format;
+    // the entry is a regular file, opened without following symlinks; only the user running this process (or root) can
+    // write to it and its directory; and its digest matches, so it is complete. The bytes used here are the bytes that
+    // were checked; the file is not read again. An attacker who could forge them could already run code as this user.
+    // wasmtime itself rejects code from another version, machine or configuration.
     unsafe { Component::deserialize(engine, code) }
 }
 
@@ -214,8 +214,8 @@ fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
     if !intact {
         return Err(io::Error::other("it is damaged"));
     }
-    // Mark the entry as used, since `remove_oldest` removes those that were not used for the longest time. If this fails, only
-    // the order is wrong.
+    // Mark the entry as recently used, since `evict_oldest` evicts the least recently used entries. A failure only
+    // affects the eviction order.
     let _ = file.set_modified(SystemTime::now());
     Ok(entry)
 }

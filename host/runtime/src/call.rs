@@ -1,4 +1,4 @@
-//! Turns wasmtime's errors into messages that name the plugin and the limit that it reached.
+//! Converts wasmtime errors to messages that name the plugin and the limit that it exceeded.
 
 use std::{sync::Arc, time::Duration};
 
@@ -13,13 +13,13 @@ use crate::{
     inspect::{Inspection, World},
 };
 
-/// Longest text written by a plugin that is included in an error.
+/// Maximum length of plugin-supplied text in an error.
 const TEXT_BYTES: usize = 1000;
 
-/// The facts about a plugin that are part of each of its errors.
+/// Identifies a plugin in its errors.
 #[derive(Clone, Debug)]
 pub(crate) struct Identity {
-    /// The plugin's name. Until `describe` has returned it, the place where the plugin came from.
+    /// The plugin's name, or its origin until `describe` has returned the name.
     pub(crate) name: String,
     pub(crate) version: Option<String>,
     pub(crate) world: World,
@@ -52,13 +52,13 @@ impl Identity {
         })
     }
 
-    /// `wanted` completes the sentence, for example `a tool`.
+    /// `expected` includes the article, for example `a tool`.
     pub(crate) fn wrong_world(&self, phase: Phase, wanted: &str) -> PluginError {
         let message = format!("it is {}, not {wanted}", self.world.in_words());
         self.error(phase, "wrong-world", message)
     }
 
-    /// An error of wasmtime before any call of the plugin.
+    /// An error that wasmtime raised before the plugin was called.
     pub(crate) fn engine_error(
         &self,
         phase: Phase,
@@ -80,7 +80,7 @@ impl Identity {
             .with_hint(BUILD_AGAIN)
     }
 
-    /// Result of a call with a time limit of `deadline`. A trap or a returned failure becomes an error.
+    /// Converts a trap or a returned failure to a [`PluginError`]. `deadline` is the time limit of the call.
     pub(crate) fn returned<T>(
         &self,
         phase: Phase,
@@ -141,7 +141,8 @@ impl Identity {
             }
             _ => None,
         };
-        // The causes of a trap only add the stack trace, which is for the plugin's author, so log it instead.
+        // The causes of a trap only add the stack trace, which is meant for the plugin's author, so they are logged
+        // instead.
         let mut causes = causes(error);
         if error.is::<Trap>() {
             for cause in causes.drain(..) {

@@ -1,8 +1,8 @@
-//! Runs work on third-party plugins that could take forever, or use all memory, in a child process with limits.
+//! Runs work on third-party plugins in a resource-limited child process, because its time and memory use are unbounded.
 //!
-//! The child is this program again, started with [`WORD`]. It reads its input to the end and answers on standard output; the
-//! exit code tells an answer from a refusal. It ends itself when it has used more than it may. A thread would not do, because
-//! compiling cannot be interrupted, and the cost of compiling a component is unknown beforehand.
+//! The child is this same program, started with [`SUBCOMMAND`]. It reads all of stdin and writes its result to stdout;
+//! the exit code distinguishes success from invalid input. The child exits when it exceeds a limit. A thread is not
+//! sufficient, because compilation cannot be interrupted and its cost is not known in advance.
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -21,7 +21,7 @@ use crate::{
 
 const WORD: &str = "work-on-plugin";
 
-/// Exit codes of a child. They are unusual on purpose, so that another program is not mistaken for a child.
+/// Exit codes of a child. They are deliberately unusual, so that another program is not mistaken for a child.
 const DONE: u8 = 90;
 const REFUSED: u8 = 91;
 const TOO_MUCH_MEMORY: u8 = 92;
@@ -29,11 +29,11 @@ const TOO_MUCH_TIME: u8 = 93;
 
 const LOOK_EVERY: Duration = Duration::from_millis(10);
 
-/// Limits of a child process.
+/// Resource limits of a child process.
 #[derive(Clone, Copy, Debug)]
 pub struct Bounds {
     pub memory_mib: u64,
-    /// CPU time of all threads together.
+    /// Total CPU time of all threads.
     pub cpu_seconds: u64,
 }
 
@@ -41,7 +41,7 @@ pub struct Bounds {
 pub(crate) enum Task {
     /// Compile a component.
     Compile,
-    /// Check a configuration against a schema; answers with a list of problems.
+    /// Validate a configuration against a schema; the output is a list of problems.
     CheckConfig,
 }
 
@@ -68,11 +68,11 @@ impl Task {
 
 #[derive(Debug)]
 pub(crate) enum NoAnswer {
-    /// The input is invalid, for this reason.
+    /// The input is invalid. Holds the reason.
     Refused(String),
-    /// A limit was exceeded, for example `more than 60 s of processor time`.
+    /// A limit was exceeded. Holds the usage, for example `more than 60 s of CPU time`.
     TooMuch(String),
-    /// The child could not be started, or ended unexpectedly.
+    /// The child could not be started, or exited unexpectedly.
     Failed(String),
 }
 
@@ -83,7 +83,7 @@ pub(crate) struct Children {
 }
 
 impl Children {
-    /// Runs a task in a child process and waits for the answer.
+    /// Runs a task in a child process and waits for its output.
     pub(crate) fn run(
         &self,
         task: Task,
@@ -104,7 +104,7 @@ impl Children {
             .spawn()
             .map_err(failed)?;
         if let Some(mut stdin) = child.stdin.take() {
-            // Writing fails if the child ended early; its exit code says why.
+            // Writing fails if the child exited early; its exit code gives the reason.
             let _ = stdin.write_all(input);
         }
         let output = child.wait_with_output().map_err(failed)?;
@@ -133,7 +133,7 @@ impl Children {
     }
 }
 
-/// If this process was started as a child, does its task and returns the exit code. `main` must call this first.
+/// If this process was started as a child, runs its task and returns the exit code. `main` must call this first.
 #[must_use]
 pub fn run_as_child() -> Option<ExitCode> {
     let arguments: Vec<String> = std::env::args_os()
@@ -151,7 +151,7 @@ pub fn run_as_child() -> Option<ExitCode> {
         memory_mib: memory_mib.parse().ok()?,
         cpu_seconds: cpu_seconds.parse().ok()?,
     };
-    // `watch` enforces the limits, so without it the task must not begin.
+    // The task must not start without the thread that enforces the limits.
     if thread::Builder::new().spawn(move || watch(bounds)).is_err() {
         return Some(ExitCode::FAILURE);
     }
@@ -164,12 +164,12 @@ pub fn run_as_child() -> Option<ExitCode> {
         Ok(answer) => (DONE, answer),
         Err(why) => (REFUSED, why.into_bytes()),
     };
-    // Writing fails only if the parent is gone.
+    // Writing fails only if the parent has exited.
     let _ = io::stdout().write_all(&text);
     Some(code.into())
 }
 
-/// Ends this process when it uses more than it may.
+/// Exits the process as soon as it exceeds a limit.
 fn watch(bounds: Bounds) {
     loop {
         if resident_mib().is_some_and(|used| used >= bounds.memory_mib) {
@@ -187,7 +187,7 @@ fn cpu_seconds() -> Option<u64> {
     u64::try_from(usage.user_time().tv_sec() + usage.system_time().tv_sec()).ok()
 }
 
-/// Memory in use by this process. `getrusage` would not do: its values for a child start at the parent's peak.
+/// Resident memory of this process. `getrusage` is unsuitable: its value for a child starts at the parent's peak.
 #[cfg(target_os = "linux")]
 fn resident_mib() -> Option<u64> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
@@ -200,7 +200,7 @@ fn resident_mib() -> Option<u64> {
 
 #[cfg(not(target_os = "linux"))]
 fn resident_mib() -> Option<u64> {
-    // `getrusage` counts in bytes on Apple's systems, and in KiB on others.
+    // `getrusage` reports bytes on Apple systems and KiB on others.
     let unit = if cfg!(target_vendor = "apple") {
         20
     } else {

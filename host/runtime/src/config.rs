@@ -1,4 +1,4 @@
-//! Checks a plugin's configuration with its JSON Schema.
+//! Validates a plugin's configuration against its JSON Schema.
 
 use std::{error::Error, fmt, sync::OnceLock};
 
@@ -25,7 +25,7 @@ pub struct ConfigError {
 pub struct ConfigProblem {
     /// JSON pointer to the value. If a key is unknown or missing, the pointer to the key.
     pub pointer: String,
-    /// A sentence without its full stop, as more text may follow.
+    /// A sentence without a final period, as more text may follow.
     pub message: String,
 }
 
@@ -81,7 +81,7 @@ impl Validator {
         let mut schemas = Schemas::new();
         let refused = |error| {
             match error {
-            // The library reports an invalid regular expression in the schema as a bug of its own.
+            // The library reports an invalid regular expression in the schema as an internal bug.
             CompileError::Bug(_) => {
                 "its schema has a regular expression that is not supported, such as one with look-around".to_owned()
             }
@@ -105,7 +105,7 @@ pub(crate) struct Schema {
 }
 
 impl Schema {
-    /// Parses `plugin-info.config-schema`. An empty text means that there is nothing to configure.
+    /// Parses `plugin-info.config-schema`. An empty string means that the plugin has no configuration.
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
         let document = if text.trim().is_empty() {
             json!({"type": "object", "additionalProperties": false})
@@ -143,7 +143,8 @@ impl Schema {
             .unwrap_or_else(|| Value::Object(Map::new()))
     }
 
-    /// Adds the defaults of keys that are left out. Only plugins whose language reads the schema would know them.
+    /// Fills in the defaults of omitted keys. Otherwise they would apply only in plugins whose language reads the
+    /// schema.
     pub(crate) fn add_defaults(&self, config: &mut Value) {
         self.add_defaults_of(&self.document, config);
     }
@@ -169,7 +170,7 @@ impl Schema {
         }
     }
 
-    /// Runs [`Self::problems`] in a child process, because checking can take forever even with a small schema.
+    /// Runs [`Self::validate`] in a child process, because validation time is unbounded even with a small schema.
     pub(crate) fn problems_by_child(
         &self,
         config: &Value,
@@ -193,7 +194,7 @@ impl Schema {
             .collect())
     }
 
-    /// Runs in the child process of [`Self::problems_by_child`].
+    /// The part of [`Self::validate_in_subprocess`] that runs in the child process.
     pub(crate) fn answer_parent(input: &[u8]) -> Result<Vec<u8>, String> {
         let mut values = serde_json::Deserializer::from_slice(input).into_iter::<Value>();
         let mut next = || match values.next() {
@@ -201,7 +202,7 @@ impl Schema {
             None => Err("there is no input".to_owned()),
         };
         let (document, config) = (next()?, next()?);
-        // Send a hundred problems at most; more would not help the user.
+        // Send at most 100 problems; more would not help the user.
         let problems: Vec<_> = Self::of(document)
             .problems(&config)?
             .into_iter()
@@ -211,7 +212,7 @@ impl Schema {
         Ok(Value::Array(problems).to_string().into_bytes())
     }
 
-    /// All problems of a configuration; empty if it is valid.
+    /// Returns all problems in a configuration; empty if it is valid.
     pub(crate) fn problems(&self, config: &Value) -> Result<Vec<ConfigProblem>, String> {
         let Validator { schemas, index } = self.validator()?;
         let mut problems = Vec::new();
@@ -290,8 +291,9 @@ impl Schema {
         }
     }
 
-    /// For a value that matches none of several alternatives: the problems of the only alternative with the right type. If no
-    /// alternative has the right type, a single problem that lists the types. `None` if several have it.
+    /// Explains a value that matches none of several alternatives. If exactly one alternative has the value's type,
+    /// returns the problems of that alternative. If none has, returns a single problem that lists the expected types.
+    /// Otherwise returns `None`.
     fn meant(&self, error: &ValidationError<'_, '_>) -> Option<Vec<ConfigProblem>> {
         let depth = error.instance_location.tokens.len();
         let mut wanted = Vec::new();
@@ -320,7 +322,7 @@ impl Schema {
         Some(problems)
     }
 
-    /// Finds a part of the schema by a URL from the library, which ends in a JSON pointer.
+    /// Resolves a schema URL reported by the library. Its fragment is a JSON pointer.
     fn subschema(&self, url: &str) -> Option<&Value> {
         let (_, fragment) = url.split_once('#')?;
         let path = percent_decode_str(fragment).decode_utf8().ok()?;
@@ -396,10 +398,10 @@ fn types(types: Types) -> String {
     names.collect::<Vec<_>>().join(" or ")
 }
 
-/// Lists the allowed values as a user would write them, if the schema lists them.
+/// Returns the allowed values as a user would write them, if the schema enumerates them.
 ///
-/// Rust's enums become `enum`, or `oneOf` with a `const` and a description for each value; optional ones become `anyOf` of a
-/// reference and `null`. Null is left out, as it means that no value is given.
+/// Rust enums become `enum`, or `oneOf` with a `const` and a description for each value; optional enums become `anyOf`
+/// of a reference and `null`. Null is omitted, as it means that no value is set.
 #[must_use]
 pub fn choices(document: &Value, schema: &Value) -> Vec<String> {
     // Limit the number of steps: references may be circular, or branch exponentially.
@@ -412,7 +414,7 @@ pub fn choices(document: &Value, schema: &Value) -> Vec<String> {
     }
 }
 
-/// True if the schema allows only values that it lists.
+/// Appends the enumerated values to `allowed`. Returns true if the schema allows no other values.
 fn collect_choices(
     document: &Value,
     schema: &Value,
@@ -444,7 +446,7 @@ fn collect_choices(
     }
 }
 
-/// A text without quotes; any other value as JSON.
+/// Formats a string without quotes, and any other value as JSON.
 fn plain(value: &Value) -> String {
     value
         .as_str()

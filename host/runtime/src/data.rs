@@ -1,5 +1,5 @@
-//! `kperf:workload/data`: lets a generator read files that the user named. Threads read ahead, so that requests do not wait for
-//! the disk.
+//! `kperf:workload/data`: lets a generator read files that the user specified. Background threads prefetch the data, so
+//! that requests do not wait for the disk.
 
 use std::{
     fmt,
@@ -19,23 +19,23 @@ use crate::{
 
 const PAGE_BYTES: u64 = 256 << 10;
 const PAGES_AHEAD: usize = 8;
-/// Most files (or places in one file) that are read at the same time. Each needs a thread, and memory for [`PAGES_AHEAD`]
+/// Maximum number of concurrent readers; a file may have several. Each needs a thread and memory for [`PREFETCH_PAGES`]
 /// pages.
 const MOST_OPEN: usize = 8;
 
 /// The files that a generator may read.
 pub trait DataFiles: Send + Sync + fmt::Debug {
-    /// Opens a file. `path` comes from the plugin and must be checked here. If the file turns out to be forbidden while it is
-    /// read, the reader fails with [`io::ErrorKind::PermissionDenied`] and a complete sentence. Failure codes: `denied`,
-    /// `not-found`, `invalid`.
+    /// Opens a file. `path` comes from the plugin and must be validated here. If access is denied only while the file
+    /// is being read, the reader fails with [`io::ErrorKind::PermissionDenied`] and a complete sentence. Failure codes:
+    /// `denied`, `not-found`, `invalid`.
     fn open(&self, path: &str) -> Result<Box<dyn Read + Send>, Failure>;
 }
 
-/// The files of a generator, with the positions at which it reads them.
+/// The data files of a generator and its read positions.
 #[derive(Default)]
 pub(crate) struct Data {
     pub(crate) files: Option<Arc<dyn DataFiles>>,
-    /// Files being read, the most recently used last. The same file may be open at several positions.
+    /// Open readers, most recently used last. The same file may be open at several offsets.
     open: Vec<OpenFile>,
     /// Largest offset reached in any file.
     furthest: u64,
@@ -59,7 +59,7 @@ impl OpenFile {
                 let result = file.by_ref().take(PAGE_BYTES).read_to_end(&mut page);
                 let is_last = !matches!(result, Ok(read) if read > 0);
                 let page = result.map(|_| page);
-                // Sending fails once the file was closed.
+                // Sending fails once the reader has been dropped.
                 if ahead.send(page).is_err() || is_last {
                     return;
                 }
@@ -78,7 +78,7 @@ impl OpenFile {
 
     /// Returns the next page; empty at the end of the file.
     fn next(&mut self) -> Result<Vec<u8>, Failure> {
-        // The thread ends at the end of the file, and then there is nothing to receive.
+        // The thread exits at the end of the file, which closes the channel.
         let page = self.pages.recv().unwrap_or_else(|_| Ok(Vec::new()));
         let page = page.map_err(|error| {
             if error.kind() == io::ErrorKind::PermissionDenied {
@@ -92,11 +92,12 @@ impl OpenFile {
     }
 }
 
-/// How many times over a file may be read while the time limit of the call is still extended.
+/// Maximum number of passes over a file that still extend the time limit of a call.
 const MOST_READINGS: u64 = 4;
 
 impl Data {
-    /// Number of bytes read, used to extend the time limit of a call. Reading the same data again and again does not count.
+    /// Number of bytes read, used to extend the time limit of a call. Repeated reads of the same data count only up to
+    /// a limit.
     pub(crate) fn progress(&self) -> u64 {
         let most = self.furthest.saturating_mul(MOST_READINGS);
         self.read_bytes.min(most)
@@ -115,7 +116,7 @@ impl Data {
         while open.offset <= offset && !page.is_empty() {
             page = open.next()?;
         }
-        // A file that was just opened is read from its beginning, so `offset` may be in the middle of a page.
+        // A new reader starts at the beginning of the file, so `offset` may be in the middle of a page.
         let before = offset.saturating_sub(open.offset - page.len() as u64);
         page.drain(..usize::try_from(before).map_or(page.len(), |before| before.min(page.len())));
         self.furthest = self.furthest.max(open.offset);

@@ -1,4 +1,4 @@
-//! Settings of wasmtime, and the clock that limits the length of calls.
+//! The wasmtime configuration, and the epoch ticker that enforces call timeouts.
 
 use std::{thread, time::Duration};
 
@@ -7,7 +7,8 @@ use wasmtime::{Config, Engine};
 
 use crate::limits::Limits;
 
-/// When these settings change, the cache needs no new version, because its keys include wasmtime's hash of the settings.
+/// Changing these settings does not require a new cache version, because cache keys include wasmtime's hash of the
+/// settings.
 pub(crate) fn new_engine() -> Result<Engine, wasmtime::Error> {
     let mut config = Config::new();
     config
@@ -32,7 +33,7 @@ fn start_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
     let weak = engine.weak();
     thread::Builder::new()
         .name("plugin-epoch".to_owned())
-        // The thread only sleeps and counts, so a small stack is enough.
+        // The thread only sleeps and increments the epoch, so a small stack is enough.
         .stack_size(64 << 10)
         .spawn(move || {
             loop {
@@ -46,7 +47,7 @@ fn start_ticker(engine: &Engine) -> Result<(), wasmtime::Error> {
     Ok(())
 }
 
-/// A time limit in epochs. One epoch is added, since the current one is partly over.
+/// Converts a time limit to epochs. One epoch is added, since the current epoch has partly elapsed.
 pub(crate) fn epochs(deadline: Duration) -> u64 {
     let whole = deadline.as_nanos().div_ceil(Limits::EPOCH.as_nanos());
     u64::try_from(whole)

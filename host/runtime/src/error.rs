@@ -1,10 +1,10 @@
-//! Errors of plugins, with what a user needs to know.
+//! User-facing plugin errors.
 
 use std::{error::Error, fmt};
 
 mod stderr;
 
-/// When a plugin failed: before any call, or in which function.
+/// The step in which a plugin failed: inspection, compilation or a call of one of its functions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Phase {
     Inspect,
@@ -30,8 +30,8 @@ impl fmt::Display for Phase {
 
 /// A plugin could not be loaded, or failed.
 ///
-/// `Display` gives one sentence with the plugin, the phase, the reason and what to do next. [`Error::source`] has the deeper
-/// causes. Texts written by the plugin are shortened, and control characters in them replaced.
+/// `Display` prints one sentence with the plugin, the phase, the reason and a hint. [`Error::source`] has the
+/// underlying causes. Plugin-supplied text is truncated, and its control characters are replaced.
 #[derive(Clone)]
 pub struct PluginError(Box<Details>, Option<Box<Cause>>);
 
@@ -53,23 +53,24 @@ impl Error for Cause {
     }
 }
 
-/// Drafts of the interface also had the version 0.1.0, so only their types show that a plugin was built for a draft.
+/// Drafts of the interface also had version 0.1.0, so only a type mismatch shows that a plugin was built against a
+/// draft.
 pub(crate) const DRAFT: &str =
     "it was built before the plugin interface 0.1.0 was released, and does not fit it";
 pub(crate) const BUILD_AGAIN: &str =
     "build it again: `kperf-host plugin new NAME` writes a project with the released interface";
 
-/// The details of a [`PluginError`]. `None` = not known yet.
+/// The details of a [`PluginError`]. Fields are `None` if they were not known at the time of the error.
 #[derive(Clone, Debug, Default)]
 pub struct Details {
-    /// The plugin's name. Until `describe` has returned it, the path or name that the user gave.
+    /// The plugin's name, or the path or name given by the user until `describe` has returned the name.
     pub plugin: String,
     pub version: Option<String>,
     /// First 12 hexadecimal digits of the component's SHA-256.
     pub sha256_prefix: Option<String>,
     pub world: Option<&'static str>,
     pub phase: Option<Phase>,
-    /// Kind of the error, one of a growing set: `core-module`, `unknown-version`, `forbidden-import`, `deadline`, `memory`,
+    /// Error code, from an open-ended set: `core-module`, `unknown-version`, `forbidden-import`, `deadline`, `memory`,
     /// `stack`, `out-of-bounds`, `trap`, `malformed-batch`, `failure`, …
     pub code: &'static str,
     /// Code of the failure, if the plugin returned one.
@@ -78,13 +79,13 @@ pub struct Details {
     pub plugin_message: Option<String>,
     /// Configuration key that the plugin's failure names.
     pub config_key: Option<String>,
-    /// A sentence without its full stop, as more text may follow.
+    /// A sentence without a final period, as more text may follow.
     pub message: String,
-    /// The last part of the plugin's standard error.
+    /// The tail of the plugin's stderr.
     pub stderr: String,
-    /// What to do next, without a full stop.
+    /// The suggested next step, without a final period.
     pub hint: Option<String>,
-    /// Deeper causes, starting with the outermost.
+    /// Underlying causes, outermost first.
     pub causes: Vec<String>,
 }
 
@@ -135,7 +136,7 @@ impl fmt::Display for PluginError {
         if let Some(phase) = d.phase {
             write!(f, " failed in {phase}")?;
         }
-        // Messages of libraries may have several lines.
+        // Messages from libraries may span several lines.
         write!(f, ": {}", kperf_text::line(&d.message))?;
         if let Some(reason) = stderr::reason(&d.stderr) {
             write!(

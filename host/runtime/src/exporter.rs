@@ -1,5 +1,5 @@
-//! An instance of an exporter plugin. Calls are async, because they may wait for sinks. wasmtime's epochs interrupt even an
-//! endless loop, so that a timeout can end it.
+//! An instance of an exporter plugin. Calls are async, because they may wait for sinks. wasmtime's epoch interruption
+//! lets a timeout cancel even an infinite loop.
 
 use std::{fmt, future::Future, sync::Arc};
 
@@ -22,7 +22,7 @@ use crate::{
 #[derive(Clone, Debug, Default)]
 pub struct BeginContext {
     pub run_id: String,
-    /// Name of the destination to use if the configuration names no other.
+    /// Name of the default sink, used unless the configuration names another.
     pub sink: String,
     /// `file`, `directory`, `stdout` or `http`.
     pub sink_kind: String,
@@ -33,7 +33,7 @@ pub struct Exporter {
     plugin: Arc<Plugin>,
     store: Store<Guest>,
     exporter: exporter::Guest,
-    /// Set once the instance cannot be called any more, to the reason.
+    /// The error that made the instance unusable, if any.
     spent: Option<PluginError>,
 }
 
@@ -46,7 +46,7 @@ impl fmt::Debug for Exporter {
 }
 
 impl Plugin {
-    /// Begins an export in a new instance. `config` must come from [`Plugin::resolve_config`].
+    /// Starts an export in a new instance. `config` must come from [`Plugin::resolve_config`].
     ///
     /// Must be called within a tokio runtime with time enabled.
     pub async fn open_exporter(
@@ -91,7 +91,7 @@ impl Plugin {
         })
     }
 
-    /// Runs a call with a time limit. At the limit, the call is dropped together with everything that it waits for.
+    /// Runs a call with a timeout. On timeout, the call is dropped together with everything that it awaits.
     async fn in_time<T>(
         &self,
         call: impl Future<Output = wasmtime::Result<T>>,
@@ -108,12 +108,12 @@ impl Exporter {
         &self.plugin
     }
 
-    /// Passes intervals to the exporter while the run goes on.
+    /// Passes intervals to the exporter during the run.
     ///
     /// # Errors
     ///
-    /// If the plugin returned a failure, it can be called again. After a trap or a timeout, every further call returns the same
-    /// error.
+    /// If the plugin returned a failure, it can be called again. After a trap or a timeout, every later call returns
+    /// the same error.
     pub async fn intervals(&mut self, batch: &[Interval]) -> Result<(), PluginError> {
         self.ready()?;
         let batch = serde_json::to_string(batch).map_err(|error| {
@@ -131,8 +131,8 @@ impl Exporter {
     ///
     /// # Errors
     ///
-    /// As [`Exporter::intervals`]. It is also an error to write to outputs without finishing any, as then nothing would be
-    /// stored.
+    /// As for [`Exporter::intervals`]. It is also an error to write to outputs without finishing any, as nothing would
+    /// be stored.
     pub async fn finish(&mut self, reports: &Arc<Reports>) -> Result<(), PluginError> {
         self.ready()?;
         self.store.data_mut().reports = Some(Arc::clone(reports));

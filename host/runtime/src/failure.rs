@@ -1,4 +1,4 @@
-//! Failures that the host returns to a plugin when it could not do what was asked.
+//! Failures that the host returns to a plugin when a host call fails.
 
 pub use crate::v0_1::kperf::core::vocabulary::Failure;
 

@@ -1,6 +1,6 @@
-//! A source of requests from a generator plugin, owned by one shard and called on its thread.
+//! A request source backed by a generator plugin, owned by one shard and called on its thread.
 //!
-//! Calls never wait. After a call that trapped, took too long or returned invalid data, every further call returns the same
+//! Calls never block. After a call that trapped, timed out or returned invalid data, every later call returns the same
 //! error.
 
 use std::{
@@ -38,12 +38,12 @@ use crate::{
 pub struct OpenContext {
     /// Seed of the run. Plugins receive only its low 53 bits.
     pub seed: u64,
-    /// Number of the phase, from 0. WASI's random numbers depend on it; the seed does not.
+    /// Zero-based index of the phase. WASI's random numbers depend on it; the seed does not.
     pub phase: u32,
-    /// Number of the shard, from 0.
+    /// Zero-based index of the shard.
     pub shard: u32,
     pub shards: u32,
-    /// How long a client waits for a response; zero = no limit.
+    /// Response timeout of a client; zero = no limit.
     pub deadline: Duration,
     /// Labels with the names `run-id`, `phase` and `entry`.
     pub labels: Vec<Label>,
@@ -57,9 +57,9 @@ const MAX_EXACT: u64 = (1 << 53) - 1;
 pub struct Generator {
     plugin: Arc<Plugin>,
     state: State,
-    /// True once the user was warned of a long call.
+    /// True once the warning about a slow call has been logged.
     warned_of_time: bool,
-    /// True once the user was warned that the plugin returns empty batches without saying that it is done.
+    /// True once the warning about empty batches that are not marked `done` has been logged.
     warned_of_nothing: bool,
 }
 
@@ -83,12 +83,13 @@ struct Instance {
     sources: u32,
 }
 
-/// Instances on one thread that hold many sources each, for plugins that keep no state outside their sources. With one instance
-/// per source, thousands of sources would take minutes to create, and need more memory maps than a process may have.
+/// A per-thread pool of instances that each hold many sources, for plugins that keep no state outside their sources.
+/// With one instance per source, thousands of sources would take minutes to create and need more memory mappings than a
+/// process may have.
 #[derive(Default)]
 pub struct SharedInstances(Vec<(Arc<Plugin>, Rc<RefCell<Instance>>)>);
 
-/// Most sources per instance, because wasmtime limits the handles of an instance, and each source is one.
+/// Maximum number of sources per instance: each source is a handle, and wasmtime limits the handles of an instance.
 const MOST_SOURCES: u32 = 500;
 
 impl fmt::Debug for Generator {
@@ -111,7 +112,7 @@ impl Plugin {
 }
 
 impl SharedInstances {
-    /// Like [`Plugin::open_generator`], but uses an existing instance if one has room.
+    /// Like [`Plugin::open_generator`], but reuses an existing instance that has spare capacity.
     pub fn open(
         &mut self,
         plugin: &Arc<Plugin>,
@@ -132,7 +133,7 @@ impl SharedInstances {
         };
         let opened = instance.borrow_mut().open(plugin, &context, &config);
         if opened.is_err() {
-            // The call may have trapped, and then the instance cannot be used again.
+            // The call may have trapped, which makes the instance unusable.
             self.0.retain(|(_, known)| !Rc::ptr_eq(known, &instance));
         }
         Ok(Generator {
@@ -145,7 +146,7 @@ impl SharedInstances {
 }
 
 impl Instance {
-    /// True if most of the memory is still free, because open sources may need more later.
+    /// True if another source fits. Most of the memory must still be free, because open sources may need more later.
     fn has_room(&self) -> bool {
         let (used, limit) = self.store.data().use_of.memory();
         self.sources < MOST_SOURCES && used < limit / 8
@@ -243,8 +244,8 @@ impl Instance {
     }
 }
 
-/// Limits a call to `epochs`, and extends the limit by as much whenever the plugin has read more of a file in that time,
-/// because files may have any length.
+/// Limits a call to `epochs`, and renews the limit whenever the plugin has made progress reading a file, because data
+/// files can be arbitrarily large.
 fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
     let mut before = 0;
     store.set_epoch_deadline(epochs);
@@ -262,8 +263,8 @@ fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
     });
 }
 
-/// Limits the processor time of each later call. The clock alone does not tell: on a busy machine a thread waits for a
-/// processor while its plugin does nothing wrong. The first look at a call is made once `limit` has passed.
+/// Limits the CPU time of each later call. Wall-clock time is not enough: on a busy machine a thread waits for a CPU
+/// even though the plugin is well-behaved. CPU time is first sampled once `limit` has elapsed.
 fn limit_processor_time(store: &mut Store<Guest>, limit: Duration) {
     let mut first_look = (0, Duration::ZERO);
     store.epoch_deadline_callback(move |store| {
@@ -289,7 +290,7 @@ impl Generator {
         &self.plugin
     }
 
-    /// True if some of its requests act as another user.
+    /// True if any of the generator's templates impersonates another user.
     #[must_use]
     pub fn impersonates(&self) -> bool {
         let mut templates = self.templates().iter();
@@ -299,7 +300,7 @@ impl Generator {
         })
     }
 
-    /// Sends all requests in the name of a user.
+    /// Makes all requests impersonate `user`.
     pub fn act_as(&mut self, user: &HeaderValue) {
         if let State::Open(_, opened) = &mut self.state {
             for template in &mut opened.templates {
@@ -338,7 +339,7 @@ impl Generator {
                 |Malformed(why)| plugin.identity.error(Phase::Next, "malformed-batch", why),
             )
         })?;
-        // A plugin has no reason to wait unless it receives outcomes.
+        // Only a plugin that receives outcomes has a reason to return an empty batch.
         let waits_for_nothing = batch.count == 0 && !batch.done && !self.wants_outcomes();
         if limit > 0 && waits_for_nothing && !self.warned_of_nothing {
             self.warned_of_nothing = true;
@@ -363,8 +364,8 @@ impl Generator {
         })
     }
 
-    /// Intended send times of the next requests, in nanoseconds from the start of the phase, ascending over all calls. Empty if
-    /// the plugin does not provide arrival times.
+    /// Returns the scheduled send times of the next requests, in nanoseconds from the start of the phase, ascending
+    /// across calls. Empty if the plugin does not provide arrival times.
     pub fn schedule(&mut self, limit: u32) -> Result<Vec<u64>, PluginError> {
         let limit = limit.min(self.plugin.limits.batch_items);
         self.call(Phase::Schedule, |plugin, instance, opened| {

@@ -40,13 +40,13 @@ pub(crate) struct Guest {
     pub(crate) sinks: Option<Arc<dyn Sinks>>,
     pub(crate) outputs_open: usize,
     pub(crate) outputs_finished: usize,
-    /// Number of outputs that were written to but not finished, including dropped ones.
+    /// Number of outputs that were written to but not finished, including dropped outputs.
     pub(crate) outputs_unfinished: usize,
     /// The reports that an exporter can read when it finishes.
     pub(crate) reports: Option<Arc<Reports>>,
     pub(crate) benchmark: Option<benchmark::BenchmarkState>,
     pub(crate) data: Data,
-    /// Number of calls that were limited in processor time, by which they are told apart.
+    /// Counts the calls that have a CPU time limit, so that the epoch callback can detect a new call.
     pub(crate) calls: u64,
     pub(crate) limits: Arc<Limits>,
 }
@@ -79,7 +79,7 @@ impl Guest {
         }
     }
 
-    /// Makes a wasmtime store with this state, and applies the limits to it.
+    /// Creates a wasmtime store with this state and applies the limits to it.
     pub(crate) fn into_store(self, engine: &wasmtime::Engine, call_bytes: usize) -> Store<Self> {
         let mut store = Store::new(engine, self);
         store.limiter(|guest| &mut guest.use_of);
@@ -90,13 +90,13 @@ impl Guest {
     }
 }
 
-/// Refuses memory growth above the limits. This does not end the call: garbage collectors grow up to the limit, and collect
-/// when that fails. If the call traps later, the refusal explains why.
+/// Denies memory growth above the limits. A denial does not end the call: garbage collectors grow the heap up to the
+/// limit and collect when growth fails. If the call traps later, the recorded denial explains the trap.
 pub(crate) struct MemoryUse {
     memory_bytes: Amount,
     table_elements: Amount,
     core_instances: usize,
-    /// The size that memory would have reached in this call if growth had not been refused.
+    /// The size that memory would have reached in this call if growth had not been denied.
     pub(crate) refused_bytes: Option<u64>,
 }
 
@@ -106,7 +106,7 @@ struct Amount {
 }
 
 impl Amount {
-    /// Grows to `desired` if the limit allows it; otherwise fails with the size that was refused.
+    /// Grows to `desired` if the limit allows it; otherwise returns the total size that was denied.
     fn grow(&mut self, current: usize, desired: usize) -> Result<(), u64> {
         let more = desired.saturating_sub(current) as u64;
         let total = self.used.saturating_add(more);
@@ -195,10 +195,11 @@ pub(crate) fn benchmark_linker(engine: &wasmtime::Engine) -> wasmtime::Result<Li
     Ok(linker)
 }
 
-/// A component with linked imports. Making instances of it is cheap.
+/// A component with linked imports, which is cheap to instantiate.
 pub(crate) type Prepared = wasmtime::component::InstancePre<Guest>;
 
-/// Adds refusals for imports that the component must not use. `withheld` has the prefixes of their names.
+/// Adds stubs that reject calls of imports that the component must not use. `denied_prefixes` selects the imports by
+/// name.
 pub(crate) fn with_refusals(
     linker: &Linker<Guest>,
     component: &Component,

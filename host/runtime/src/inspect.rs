@@ -1,5 +1,5 @@
-//! Inspects a component before any of it is compiled or run: its world, imports, and versions of its interfaces. Whether its
-//! code is valid is left to the compiler.
+//! Inspects a component without compiling or running it: its world, imports and interface versions. Validating its code
+//! is left to the compiler.
 
 use std::fmt;
 
@@ -67,7 +67,7 @@ impl fmt::Display for World {
     }
 }
 
-/// What is known of a component without running it.
+/// The result of statically inspecting a component.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Inspection {
     pub world: World,
@@ -95,7 +95,7 @@ pub struct InterfaceUse {
     pub exported: bool,
 }
 
-/// The `kperf:` packages that this host offers, with their versions.
+/// The `kperf:` packages that this host supports, with their versions.
 pub const OFFERED: [(&str, &str); 5] = [
     ("kperf:core", "0.1.0"),
     ("kperf:workload", "0.1.0"),
@@ -132,8 +132,8 @@ const BENCHMARK_IMPORTS: [&str; 9] = [
 
 const TOOL_IMPORTS: [&str; 2] = ["kperf:core/vocabulary", "kperf:core/logging"];
 
-/// The WASI interfaces that a plugin may import. Languages with their own runtime import most of WASI 0.2 without using it, so
-/// everything but HTTP is allowed. Files and sockets are refused when they are used.
+/// The WASI interfaces that a plugin may import. Languages with their own runtime import most of WASI 0.2 without using
+/// it, so everything but HTTP is allowed. File and socket access is denied at call time.
 const WASI: &[&str] = &[
     "wasi:cli/environment",
     "wasi:cli/exit",
@@ -164,16 +164,17 @@ const WASI: &[&str] = &[
     "wasi:sockets/udp-create-socket",
 ];
 
-/// Inspects a component with the default limits; see [`inspect_within`].
+/// Inspects a component with the default limits; see [`inspect_with_limits`].
 pub fn inspect(label: &str, bytes: &[u8]) -> Result<Inspection, PluginError> {
     inspect_within(label, bytes, &Limits::default())
 }
 
-/// Inspects a component. `label` says where the component came from, for messages.
+/// Inspects a component. `label` identifies the component's origin in error messages.
 ///
 /// # Errors
 ///
-/// The file is no component, or too large; it has no world or several, unknown versions, or imports from outside its world.
+/// Fails if the file is not a component or is too large, or if the component has no world or several, uses unsupported
+/// versions, or has imports from outside its world.
 pub fn inspect_within(
     label: &str,
     bytes: &[u8],
@@ -372,7 +373,8 @@ fn check_version(
     let package = interface.split('/').next().unwrap_or(interface);
     let asked = one_line(&format!("{interface}@{version}"), 120);
     let Some((_, offered)) = OFFERED.iter().find(|(name, _)| *name == package) else {
-        // An unknown export is harmless, as the host never calls it. An unknown import is not, as the plugin may call it.
+        // An unknown export is harmless, as the host never calls it. An unknown import is rejected, as the plugin may
+        // call it.
         if exported {
             return Ok(());
         }
@@ -396,8 +398,8 @@ fn check_version(
         ))
 }
 
-/// Versions `0.N` only gain functions. So a plugin may import an interface of this host's patch version or an older one, and
-/// export one of any patch version. Prereleases are never compatible.
+/// Patch releases of `0.N` only add functions. A plugin may therefore import an interface at this host's patch version
+/// or older, and export an interface at any patch version. Prereleases are never compatible.
 fn is_compatible(version: &str, offered: &str, exported: bool) -> bool {
     let (Ok(wanted), Ok(offered)) = (Version::parse(version), Version::parse(offered)) else {
         return false;

@@ -1,15 +1,16 @@
-//! Loads, inspects, limits and calls plugin components. Only this crate knows wasmtime.
+//! Loads, inspects, sandboxes and calls plugin components. This is the only crate that depends on wasmtime.
 //!
-//! 1. [`inspect`] tells world, versions and imports before anything is compiled.
-//! 2. [`Runtime::load`] compiles the component or takes the code from its cache, links it with its world and a WASI without files and
-//!    sockets, and asks it for its identity and the schema of its configuration.
-//! 3. [`Plugin::resolve_config`] checks a configuration with the schema.
-//! 4. [`Plugin::open_generator`], [`Plugin::open_exporter`], [`Plugin::run_benchmark`] and [`Plugin::open_tool`] make an instance
-//!    under [`Limits`].
+//! 1. [`inspect`] reports the world, versions and imports without compiling anything.
+//! 2. [`Runtime::load`] compiles the component or reads it from the compilation cache, links it against its world and a
+//!    WASI without files or sockets, and queries its identity and configuration schema.
+//! 3. [`Plugin::resolve_config`] validates a configuration against the schema.
+//! 4. [`Plugin::open_generator`], [`Plugin::open_exporter`], [`Plugin::run_benchmark`] and [`Plugin::open_tool`] create
+//!    an instance that is subject to [`Limits`].
 //!
-//! A plugin reaches nothing but its own memory, the log and what it was given: a generator [`DataFiles`], an exporter [`Sinks`], a
-//! benchmark its [`benchmark::BenchmarkHost`]. Every call ends within its deadline. A plugin that fails in any way is a
-//! [`PluginError`] that names plugin, phase and limit, never a panic. What a plugin returns is checked before it is used.
+//! A plugin can access only its own memory, the log and the capabilities passed to it: [`DataFiles`] for a generator,
+//! [`Sinks`] for an exporter and [`benchmark::BenchmarkHost`] for a benchmark. Every call has a deadline. Any plugin
+//! failure becomes a [`PluginError`] that names the plugin, phase and limit; it never causes a panic. Return values are
+//! validated before use.
 //!
 //! Generators and tools are called synchronously, also from within a tokio runtime; exporters and benchmarks
 //! asynchronously.

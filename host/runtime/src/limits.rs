@@ -1,4 +1,4 @@
-//! Limits of plugins. When a plugin reaches a limit, the error names it.
+//! Resource limits of plugins. When a plugin exceeds a limit, the error names the limit.
 
 use std::time::Duration;
 
@@ -6,8 +6,8 @@ use crate::child::Bounds;
 
 /// Limits of a plugin instance, and of each call.
 ///
-/// Time limits of calls that cannot wait are counted in epochs, so such a call may run up to one [`Limits::EPOCH`] longer,
-/// never shorter.
+/// Timeouts of synchronous calls are counted in epochs, so such a call may run up to one [`Limits::EPOCH`] past its
+/// timeout, but is never interrupted early.
 #[derive(Clone, Debug)]
 pub struct Limits {
     pub component_bytes: u64,
@@ -15,56 +15,57 @@ pub struct Limits {
     pub compile: Bounds,
     /// Additional CPU time for each MiB of the component.
     pub compile_seconds_per_mib: u64,
-    /// Limits for checking a configuration with the schema of a third-party plugin.
+    /// Limits for validating a configuration against the schema of a third-party plugin.
     pub check_config: Bounds,
     /// Total size of all linear memories of an instance.
     pub memory_bytes: u64,
     /// Total size of all tables of an instance.
     pub table_elements: u64,
-    /// Most core instances, memories and tables in one component instance. Interpreters consist of many.
+    /// Maximum number of core instances, memories and tables in one component instance. Interpreters use many.
     pub core_instances: usize,
     pub describe_trap: Duration,
     pub open_trap: Duration,
     /// Calls of `next`, `observe` or `schedule` that take longer cause a warning.
     pub next_warn: Duration,
-    /// Time limit for a call of `next`, `observe` or `schedule`.
+    /// Timeout of a call of `next`, `observe` or `schedule`.
     pub next_trap: Duration,
-    /// Time limit for a call of an exporter, including the time that it waits for sinks.
+    /// Timeout of an exporter call, including the time spent waiting for sinks.
     pub exporter_call: Duration,
-    /// Longest time that a benchmark may compute between two calls of the host.
+    /// Maximum time that a benchmark may compute between two host calls.
     pub benchmark_compute: Duration,
-    /// Time limit for a call of a tool.
+    /// Timeout of a tool call.
     pub tool_trap: Duration,
-    /// Largest part of a measuring program's standard output, and of its standard error, that is passed to a tool.
+    /// Maximum number of bytes passed to a tool plugin from each of the measurement program's stdout and stderr.
     pub tool_output_bytes: usize,
-    /// Most requests of one batch.
+    /// Maximum number of requests per batch.
     pub batch_items: u32,
     pub arena_bytes: usize,
-    /// Most templates of one generator.
+    /// Maximum number of templates per generator.
     pub templates: usize,
     /// Total size of the lists and strings that a generator passes to the host in one call.
     pub generator_call_bytes: usize,
     /// Total size of the lists and strings that an exporter or a benchmark passes to the host in one call.
     pub exporter_call_bytes: usize,
-    /// Most bytes in one `write` to an output.
+    /// Maximum size of one `write` to an output.
     pub chunk_bytes: usize,
-    /// Largest body that an exporter can `send`.
+    /// Maximum size of a body that an exporter can `send`.
     pub delivery_bytes: usize,
-    /// Largest part of a response body that is passed to an exporter.
+    /// Response bodies passed to an exporter are truncated to this size.
     pub receipt_bytes: usize,
-    /// Most outputs that an exporter may have open at once.
+    /// Maximum number of outputs that an exporter may have open at once.
     pub open_outputs: usize,
-    /// Most log messages of one instance.
+    /// Maximum number of log messages per instance.
     pub log_messages: u32,
-    /// Longer log messages are cut, including their fields.
+    /// Log messages, including their fields, are truncated to this size.
     pub log_message_bytes: usize,
-    /// Size of the last part of standard error that is kept for error messages.
+    /// Size of the stderr tail that is retained for error messages.
     pub stderr_bytes: usize,
     pub schema_bytes: usize,
 }
 
 impl Limits {
-    /// A thread wakes once in each. With a shorter one, these wake-ups would be much of the CPU time of a slow load.
+    /// The epoch ticker thread wakes once per epoch. With a shorter epoch, these wake-ups would account for much of the
+    /// CPU time at low request rates.
     pub const EPOCH: Duration = Duration::from_millis(50);
 }
 

@@ -1,5 +1,5 @@
-//! Writes a plugin's messages to the host's log: those sent through `kperf:core/logging`, and everything that it prints. Their
-//! number and length are limited, and control characters replaced.
+//! Forwards a plugin's messages to the host's log: messages sent through `kperf:core/logging`, and everything that the
+//! plugin prints. Their number and length are limited, and control characters are replaced.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -19,7 +19,7 @@ use crate::{
 pub(crate) struct Log(Arc<Mutex<Budget>>);
 
 struct Budget {
-    /// The plugin's name. Until `describe` has returned it, the place where the plugin came from.
+    /// The plugin's name, or its origin until `describe` has returned the name.
     plugin: String,
     messages_left: u32,
     message_bytes: usize,

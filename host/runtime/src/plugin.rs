@@ -1,4 +1,5 @@
-//! [`Runtime`] turns the bytes of a component into a [`Plugin`]: inspects, compiles and links it, and asks it for its identity.
+//! [`Runtime`] turns the bytes of a component into a [`Plugin`]: it inspects, compiles and links the component, and
+//! queries its identity.
 
 use std::{fmt, path::PathBuf, sync::Arc};
 
@@ -29,13 +30,13 @@ use crate::{
 
 #[derive(Clone, Debug, Default)]
 pub struct RuntimeConfig {
-    /// Folder for compiled code, which no other user may access; `None` = compile every time.
+    /// Directory for the compilation cache, which no other user may access; `None` = compile every time.
     pub cache_dir: Option<PathBuf>,
-    /// Program to start as a child process; usually this program. Its `main` must call [`crate::run_as_child`] first. The child
-    /// compiles third-party plugins and checks their configurations, within [`Limits`]. `None` = do both in this process,
-    /// without limits.
+    /// Program to start as a child process; usually this program. Its `main` must call [`crate::run_as_child`] first.
+    /// The child compiles third-party plugins and validates their configurations, within [`Limits`]. `None` = do both
+    /// in this process, without limits.
     pub child_program: Option<PathBuf>,
-    /// Called with label and size of a third-party component that takes seconds to compile.
+    /// Called with the label and size of a third-party component before a compilation that will take seconds.
     pub before_long_compilation: Option<fn(&str, usize)>,
     pub limits: Limits,
 }
@@ -60,7 +61,7 @@ impl fmt::Debug for Runtime {
 impl Runtime {
     /// # Errors
     ///
-    /// This machine cannot run WebAssembly.
+    /// Fails if this machine cannot run WebAssembly.
     pub fn new(config: RuntimeConfig) -> Result<Self, PluginError> {
         let start = || {
             let engine = new_engine()?;
@@ -92,12 +93,12 @@ impl Runtime {
         })
     }
 
-    /// Loads a third-party component. `label` says where it came from, for messages.
+    /// Loads a third-party component. `label` identifies its origin in error messages.
     pub fn load(&self, label: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
         self.load_with(label, bytes, self.children.clone())
     }
 
-    /// Loads a component that is part of this program. It is trusted, so no child process is needed.
+    /// Loads a built-in component. It is trusted, so no child process is needed.
     pub fn load_bundled(&self, name: &str, bytes: &[u8]) -> Result<Arc<Plugin>, PluginError> {
         self.load_with(name, bytes, None)
     }
@@ -305,7 +306,7 @@ fn is_plugin_name(name: &str) -> bool {
         })
 }
 
-/// A plugin's description of itself, checked and safe to print.
+/// A plugin's description of itself, validated and safe to print.
 #[derive(Clone, Debug, PartialEq)]
 pub struct PluginInfo {
     /// Lower-case words joined by `-` or `_`.
@@ -315,16 +316,16 @@ pub struct PluginInfo {
     pub summary: String,
     /// JSON Schema.
     pub config_schema: Value,
-    /// Permissions that a benchmark asks for, as it wrote them.
+    /// The grants that a benchmark requests, unparsed.
     pub wanted_grants: Vec<String>,
 }
 
-/// A loaded plugin. Any thread can create instances of it, which is cheap.
+/// A loaded plugin. Instantiating it is cheap and can be done on any thread.
 pub struct Plugin {
     pub(crate) identity: Identity,
     info: PluginInfo,
     schema: Schema,
-    /// Child processes for checking configurations with a third-party schema; `None` = check in this process.
+    /// Validates configurations against a third-party schema in a child process; `None` = validate in this process.
     children: Option<Children>,
     pub(crate) engine: Engine,
     pub(crate) limits: Arc<Limits>,
@@ -389,7 +390,7 @@ impl Plugin {
         }
     }
 
-    /// Returns the user's configuration, or the default one, if it matches the schema.
+    /// Validates the user's configuration, or the default configuration if there is none, and fills in defaults.
     pub fn resolve_config(&self, config: Option<Value>) -> Result<Value, ConfigError> {
         let is_default = config.is_none();
         let mut config = config.unwrap_or_else(|| self.schema.default_config());
@@ -406,7 +407,7 @@ impl Plugin {
             let Value::Object(keys) = config else {
                 return Ok(whole_numbers(config));
             };
-            // Templates tell floats from whole numbers, so values that may be anything stay as they are.
+            // Templates distinguish floats from integers, so free-form values are left unchanged.
             let keys = keys.into_iter().map(|(key, value)| match is_free(&key) {
                 true => (key, value),
                 false => (key, whole_numbers(value)),
@@ -424,8 +425,8 @@ impl Plugin {
     }
 }
 
-/// Turns numbers such as `1.0` into integers. JSON Schema accepts them as integers, but not every language can read them as
-/// such.
+/// Converts numbers such as `1.0` to integers. JSON Schema accepts them as integers, but not every language can parse
+/// them as such.
 fn whole_numbers(mut config: Value) -> Value {
     const MOST_EXACT: f64 = 9e15;
     match &mut config {

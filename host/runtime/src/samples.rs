@@ -1,4 +1,4 @@
-//! Data for exporters at the end of a run: reports as JSON, and all single exchanges, which are read in pages
+//! Data for exporters at the end of a run: reports as JSON, and raw per-request samples, which are read in pages
 //! (`kperf:report/samples`).
 
 use kperf_report::{Exchanges, Report};
@@ -12,9 +12,9 @@ const PAGE: usize = 65_536;
 
 #[derive(Debug, Default)]
 pub struct Reports {
-    /// The reports as JSON, without single exchanges.
+    /// The reports as JSON, without raw samples.
     pub(crate) documents: Vec<String>,
-    /// Single exchanges, by report and phase.
+    /// Raw samples, indexed by report and phase.
     raw: Vec<Vec<Option<Exchanges>>>,
 }
 
@@ -30,7 +30,7 @@ impl Reports {
         Ok(all)
     }
 
-    /// The first report, including single exchanges.
+    /// The first report, including its raw samples.
     #[must_use]
     pub fn first(&self) -> Option<Report> {
         let mut report: Report = serde_json::from_str(self.documents.first()?).ok()?;

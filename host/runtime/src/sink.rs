@@ -1,4 +1,4 @@
-//! `kperf:report/sink`: writes an exporter's output. [`Sinks`] does the work; this file enforces the limits.
+//! `kperf:report/sink`: writes an exporter's output. [`Sinks`] performs the I/O; this module enforces the limits.
 
 use std::{future::Future, pin::Pin};
 
@@ -13,11 +13,11 @@ use crate::{
 
 pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// The destinations of an exporter. The exporter may ask for any name, so it must be checked here.
+/// The destinations of an exporter. The exporter may request any name, so implementations must validate it.
 pub trait Sinks: Send + Sync {
-    /// Opens a file, standard output, or a file in a directory. `file` is the name within the directory, and empty for the
-    /// others; it comes from the plugin and must be checked here. Failure codes: `no-such-sink`, `wrong-kind`, `bad-name`,
-    /// `io`.
+    /// Opens a file, stdout, or a file in a directory. `file` is the name within the directory, and empty for other
+    /// sinks; it comes from the plugin and must be validated here. Failure codes: `no-such-sink`, `wrong-kind`,
+    /// `bad-name`, `io`.
     fn open(&self, name: &str, file: &str) -> Result<Box<dyn OpenFile>, Failure>;
 
     /// Sends data to a URL. A response with any status counts as delivered. Failure codes: `no-such-sink`, `wrong-kind`,
@@ -29,7 +29,7 @@ pub trait Sinks: Send + Sync {
     ) -> BoxFuture<'a, Result<Receipt, Failure>>;
 }
 
-/// An open file or standard output. If it is dropped without [`OpenFile::finish`], nothing may be left behind.
+/// An open file or stdout. If it is dropped without [`OpenFile::finish`], it must not leave a partial file.
 pub trait OpenFile: Send {
     /// Writes at most `Limits::chunk_bytes`.
     fn write(&mut self, chunk: &[u8]) -> Result<(), Failure>;

@@ -1,4 +1,4 @@
-//! Checks the templates of a generator once, so that its requests need fewer checks.
+//! Validates the templates of a generator once, so that its requests need fewer checks.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use kperf_text::one_line;
 
 use crate::{Label, limits::Limits, v0_1::kperf::workload::requests as wit};
 
-/// Headers that only the host may set: those of the connection, of the body's length and encoding, and credentials.
+/// Headers that only the host may set: connection management, body length and encoding, and credentials.
 const FORBIDDEN_HEADERS: [&str; 14] = [
     "authorization",
     "connection",
@@ -25,7 +25,7 @@ const FORBIDDEN_HEADERS: [&str; 14] = [
     "upgrade",
     "expect",
 ];
-/// Prefix of the Kubernetes headers that make a request act as another user.
+/// Prefix of the Kubernetes impersonation headers.
 const IMPERSONATION: &str = "impersonate-";
 /// Impersonation headers that a template may contain. Whether its requests may be sent depends on the user's permissions.
 pub(crate) const IMPERSONATED: [&str; 2] = ["impersonate-user", "impersonate-group"];
@@ -36,7 +36,7 @@ pub(crate) fn is_hosts_header(name: &HeaderName) -> bool {
 
 const MAX_SERIES_BYTES: usize = 1024;
 const MAX_CAPTURES: usize = 16;
-/// Longest time to hold a watch. A longer time is probably a wrong unit.
+/// Maximum time to hold a watch open. A larger value probably has the wrong unit.
 const MAX_HOLD: Duration = Duration::from_secs(7 * 24 * 3600);
 
 pub(crate) fn check_all(
@@ -130,7 +130,7 @@ fn header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
 fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
     match template.kind.as_str() {
         "" | "request" => Ok(ExchangeKind::Request),
-        // Only for bundled generators: the interface 0.1.0 does not have this kind.
+        // Only for built-in generators: interface 0.1.0 does not have this kind.
         "pages" => Ok(ExchangeKind::Pages),
         "watch-list" => Ok(ExchangeKind::WatchList),
         "watch" => {

@@ -1,5 +1,5 @@
-//! An instance of a tool plugin, which knows how to start a measuring program and how to read its output. Each call runs in a
-//! new instance, so that one output cannot affect the reading of the next.
+//! An instance of a tool plugin, which builds the command lines of a measurement program and parses its output. Each
+//! call runs in a new instance, so that one output cannot affect the parsing of the next.
 
 use std::{fmt, sync::Arc};
 
@@ -22,11 +22,11 @@ use crate::{
     wasi::Seed,
 };
 
-/// Most readings from one output; only a faulty plugin returns more.
+/// Maximum number of readings per output; only a faulty plugin returns more.
 const MOST_READINGS: usize = 10_000;
-/// Largest length in bytes of a reading's name, unit and labels, and of an error's class.
+/// Maximum length of a reading's name, unit and labels, and of an error class.
 const WORD_BYTES: usize = 200;
-/// Largest length in bytes of an error's message.
+/// Maximum length of an error message.
 const MESSAGE_BYTES: usize = 2_000;
 
 /// Readings, or the reason why there are none.
@@ -51,7 +51,7 @@ impl Plugin {
     ///
     /// # Errors
     ///
-    /// The plugin is not a tool.
+    /// Fails if the plugin is not a tool.
     pub fn open_tool(self: &Arc<Self>, config: &Value) -> Result<Tool, PluginError> {
         if self.identity.world != World::Tool {
             return Err(self.identity.wrong_world(Phase::Plan, "a tool"));
@@ -69,7 +69,7 @@ impl Tool {
         &self.plugin
     }
 
-    /// Commands, ports and limits for a measurement against a server.
+    /// Returns the commands, ports and limits for a measurement against a server.
     pub fn plan(&self, server_host: &str) -> Result<ToolPlan, PluginError> {
         let identity = &self.plugin.identity;
         let planned = self.call(Phase::Plan, |store, tool| {
@@ -86,8 +86,8 @@ impl Tool {
         Ok(plan)
     }
 
-    /// Reads the output of a client that has ended. If the plugin traps, takes too long or returns impossible readings, the
-    /// result is a failure with the code `malformed` and the reason, as no output may end the run.
+    /// Parses the output of a client that has exited. If the plugin traps, times out or returns invalid readings, the
+    /// result is a failure with the code `malformed` and the reason, because a bad output must not abort the run.
     pub fn parse(&self, mut output: ToolOutput) -> ParsedOutput {
         let limit = self.plugin.limits.tool_output_bytes;
         for stream in [&mut output.stdout, &mut output.stderr] {

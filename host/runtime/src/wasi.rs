@@ -1,5 +1,5 @@
-//! WASI 0.2 for plugins: wasmtime's implementation, without environment variables, arguments and input. Files and sockets are
-//! not available; see `withheld.rs`.
+//! WASI 0.2 for plugins: wasmtime's implementation, without environment variables, arguments or stdin. Files and
+//! sockets are not available; see `denied_imports.rs`.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(crate) use self::{
 pub(crate) struct Seed {
     /// Seed of the whole run, which the user may set.
     pub(crate) run: u64,
-    /// Number of the phase, from 1; 0 for plugins that belong to no phase, such as benchmarks.
+    /// One-based index of the phase; 0 for plugins that belong to no phase, such as benchmarks.
     pub(crate) phase: u64,
     pub(crate) shard: u64,
 }
@@ -45,8 +45,8 @@ impl Seed {
     }
 }
 
-/// With a seed, runs are repeatable: it determines the random numbers, and the date is always in 1970. Without a seed, random
-/// numbers and time are real.
+/// With a seed, runs are reproducible: the seed determines the random numbers, and the wall clock is fixed at the Unix
+/// epoch. Without a seed, random numbers and time are real.
 pub(crate) fn context(seed: Option<Seed>, stdout: Printed, stderr: Printed) -> WasiCtx {
     let mut builder = WasiCtxBuilder::new();
     builder.stdout(stdout).stderr(stderr);
@@ -89,14 +89,14 @@ impl HasData for Handles {
     type Data<'a> = &'a mut ResourceTable;
 }
 
-/// WASI for generators and tools, and for `describe` of every plugin: calls never wait.
+/// WASI for generators and tools, and for `describe` of every plugin: calls never block.
 pub(crate) fn add_to_sync_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_all_that_never_waits(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;
     io_at_once::add_to_linker(linker)
 }
 
-/// WASI for benchmarks: calls may wait, and runs are repeatable.
+/// WASI for benchmarks: calls may wait, and runs are reproducible.
 pub(crate) fn add_to_benchmark_linker(linker: &mut Linker<Guest>) -> wasmtime::Result<()> {
     add_all_that_never_waits(linker)?;
     clocks::monotonic_clock::add_to_linker::<Guest, HasSelf<Guest>>(linker, |guest| guest)?;

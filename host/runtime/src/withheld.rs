@@ -1,9 +1,10 @@
 //! Imports that a plugin may declare but must not use: WASI's files and sockets always, and the interfaces of its world while
 //! `describe` runs.
 //!
-//! Many languages import most of WASI without using it, so all imports must exist. They are defined here from the types that
-//! the component itself declares. So a plugin reaches no real code for files and sockets, not even code that refuses, and any
-//! version of WASI works. wasmtime-wasi would refuse such calls too, but on a shard's thread its UDP sockets panic first.
+//! Many languages import most of WASI without using it, so all imports must exist. They are stubbed here, using the
+//! types that the component itself declares. A plugin therefore never reaches real file or socket code, not even its
+//! access checks, and any WASI version works. wasmtime-wasi would deny such calls too, but on a shard's thread its UDP
+//! sockets panic first.
 
 use wasmtime::{
     StoreContextMut,
@@ -23,14 +24,15 @@ pub(crate) const IN_DESCRIBE: &[&str] = &[
     "kperf:benchmark/",
 ];
 
-/// Most functions and types in all imports of a component; WASI and kperf's interfaces together have about five hundred. The
-/// limit is needed because each resource is compared with all previous ones.
+/// Maximum number of functions and types in all imports of a component; WASI and kperf's interfaces together have
+/// about 500. The limit is needed because each resource is compared with all previous resources.
 const MAX_ITEMS: usize = 5000;
 
-/// Stands for every resource of a withheld interface. Plugins receive a few of them, such as a network without any access.
+/// Placeholder for every resource of a denied interface. Plugins do receive a few of these, such as a network handle
+/// without any access.
 struct Nothing;
 
-/// Defines the imports of `component` whose names begin with one of the prefixes in `withheld`.
+/// Defines stubs for the imports of `component` whose names start with one of `denied_prefixes`.
 pub(crate) fn add_to_linker(
     linker: &mut Linker<Guest>,
     component: &Component,
@@ -104,7 +106,7 @@ fn refuse(
     })
 }
 
-/// The result of a refused call: an error, or an empty value if the function cannot fail.
+/// The result of a denied call: an error, or an empty value if the function cannot fail.
 fn answer(store: StoreContextMut<'_, Guest>, ty: &Type) -> Option<Val> {
     match ty {
         Type::Result(result) => match result.err() {

@@ -8,7 +8,7 @@ use crate::{body::Body, cbor, protobuf, status::Status};
 
 pub(crate) const JSON: &str = "application/json";
 pub(crate) const YAML: &str = "application/yaml";
-/// Media types for objects, in messages.
+/// The supported media types for objects, as listed in error messages.
 pub(crate) const OBJECT_TYPES: &str = "application/json, application/yaml";
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 
@@ -61,7 +61,7 @@ impl Answer {
         Self::new(code, content_type, Body::Whole(body))
     }
 
-    /// An error, in the format that the client accepts, or in JSON if there is no such format.
+    /// An error response in the format that the client accepts, or in JSON if it accepts no supported format.
     pub(crate) fn refusal(status: &Status, headers: &HeaderMap) -> Self {
         let accept = match Accept::from_headers(headers, true) {
             Ok(accept) if status.code != 406 => accept,
@@ -74,7 +74,7 @@ impl Answer {
         }
     }
 
-    /// The answer of kube-apiserver to unknown paths.
+    /// kube-apiserver's response to an unknown path.
     pub(crate) fn page_not_found() -> Self {
         Self::text(StatusCode::NOT_FOUND, &b"404 page not found\n"[..])
     }
@@ -99,7 +99,7 @@ pub(crate) enum Format {
     Protobuf,
 }
 
-/// Formats of answers that a client accepts.
+/// The response representation that was negotiated from the `Accept` headers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Accept {
     pub(crate) shape: Shape,
@@ -107,7 +107,8 @@ pub(crate) struct Accept {
 }
 
 impl Accept {
-    /// Selects the first known media type in the `accept` headers, or answers 406. Custom resources have no protobuf.
+    /// Selects the first supported media type in the `Accept` headers, or fails with 406. Custom resources do not
+    /// support protobuf.
     pub(crate) fn from_headers(headers: &HeaderMap, has_protobuf: bool) -> Result<Self, Status> {
         let (mut any, mut routed) = (false, false);
         for header in headers.get_all(ACCEPT) {

@@ -1,4 +1,4 @@
-//! The audit log: events of `audit.k8s.io/v1` with the bodies of requests, one on each line.
+//! The audit log: one `audit.k8s.io/v1` event per line, including the request body.
 
 use std::{
     fs::{File, OpenOptions},
@@ -27,7 +27,7 @@ use crate::{
 #[derive(Debug)]
 pub(crate) struct AuditLog(Mutex<File>);
 
-/// A request whose answer is still being sent. Its last event is written when this is dropped.
+/// A request whose response is still being streamed. Dropping it writes the `ResponseComplete` event.
 pub(crate) struct OpenRequest {
     log: Arc<AuditLog>,
     event: Value,
@@ -40,15 +40,15 @@ impl Drop for OpenRequest {
 }
 
 impl AuditLog {
-    /// Opens a log to append to, as kube-apiserver does.
+    /// Opens the log in append mode, as kube-apiserver does.
     pub(crate) fn open(path: &Path) -> io::Result<Self> {
         let mut options = OpenOptions::new();
-        // Bodies may be secrets.
+        // Request bodies may contain secrets.
         options.append(true).create(true).mode(0o600);
         options.open(path).map(Mutex::new).map(Self)
     }
 
-    /// Adds a request and its answer. A watch gets its last event when it ends.
+    /// Logs a request and its response. The `ResponseComplete` event of a watch is written when the watch ends.
     pub(crate) fn add(
         self: &Arc<Self>,
         head: &Parts,
@@ -113,7 +113,7 @@ fn event(head: &Parts, sent: &[u8], received: Timestamp, code: u16) -> Value {
     event
 }
 
-/// The body as JSON; `None` if it is none of the formats of the API.
+/// Decodes a request body to JSON; `None` if it is not in a format that the API supports.
 fn object(sent: &[u8]) -> Option<Value> {
     let json = || serde_json::from_slice(sent).ok();
     let yaml = || serde_yaml::from_slice(sent).ok();

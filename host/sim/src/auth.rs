@@ -1,4 +1,4 @@
-//! Creates credentials when the simulator starts: a certificate authority, a bearer token and a client certificate.
+//! Generates credentials when the simulator starts: a CA, a bearer token and a client certificate.
 
 use std::{fmt, net::IpAddr, sync::Arc};
 
@@ -36,8 +36,7 @@ pub(crate) enum Identity {
 }
 
 impl Credentials {
-    /// Creates the authority, a certificate for the server (loopback and the address it listens on), and one for a
-    /// client.
+    /// Generates the CA, a server certificate (for loopback and the listen address) and a client certificate.
     pub(crate) fn generate(listen: IpAddr) -> Result<(Self, ServerConfig), SimError> {
         let ca_key = KeyPair::generate()?;
         let mut ca = CertificateParams::default();
@@ -99,7 +98,7 @@ impl Credentials {
         Ok((credentials, tls))
     }
 
-    /// Checks the credentials of a request; none if they are wrong.
+    /// Authenticates a request; `None` if its credentials are invalid.
     pub(crate) fn identify(
         &self,
         headers: &HeaderMap,

@@ -1,4 +1,4 @@
-//! Response bodies: complete, made of shared parts, streamed by a watch, or broken on purpose.
+//! Response bodies: complete, made of shared parts, streamed by a watch, or aborted by fault injection.
 
 use std::{
     future::Future,
@@ -13,7 +13,7 @@ use hyper::body::{Body as HttpBody, Frame, SizeHint};
 
 use crate::{audit_log::OpenRequest, server::ConnectionState};
 
-/// Time between the first half of a body and the cut. Data that was not sent by then is lost.
+/// Delay between sending the first half of a body and aborting it. Data that has not been sent by then is lost.
 const CUT_AFTER: Duration = Duration::from_millis(5);
 
 pub(crate) enum Body {
@@ -41,19 +41,19 @@ type NextChunk = Pin<Box<dyn Future<Output = Option<(Bytes, Box<dyn ChunkSource>
 
 /// Produces the chunks of a streamed body.
 pub(crate) trait ChunkSource: Send {
-    /// Returns the next chunk, and the source for the one after it.
+    /// Returns the next chunk and the source of the remaining chunks.
     fn next(self: Box<Self>) -> NextChunk;
 }
 
-/// How a body is broken on purpose.
+/// How fault injection aborts a body.
 pub(crate) enum BrokenEnd {
-    /// Only this stream is cut off.
+    /// Only this stream is aborted.
     Truncate,
     /// The whole connection is reset.
     Reset(Arc<ConnectionState>),
 }
 
-/// The error that ends a broken body.
+/// The error that ends a truncated body.
 #[derive(Debug, thiserror::Error)]
 #[error("the simulator cut this answer short, as its faults ask")]
 pub(crate) struct CutShort;
@@ -74,7 +74,7 @@ impl Body {
         })
     }
 
-    /// Length of the body; none if it is streamed.
+    /// Length of the body; `None` if it is streamed.
     pub(crate) fn len(&self) -> Option<u64> {
         match self {
             Self::Whole(bytes) => Some(bytes.len() as u64),
@@ -93,7 +93,7 @@ impl Body {
         }
     }
 
-    /// Cuts the body after its first half, and ends it in the given way.
+    /// Sends only the first half of the body, then aborts it as `mode` specifies.
     pub(crate) fn broken(self, end: BrokenEnd) -> Self {
         let Some(total_bytes) = self.len() else {
             return Self::Broken {

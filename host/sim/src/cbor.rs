@@ -4,17 +4,17 @@ use cbor4ii::core::{Value as Cbor, dec::Decode as _, enc::Encode as _, utils};
 use serde_json::{Number, Value};
 
 pub(crate) const MEDIA_TYPE: &str = "application/cbor";
-/// Media type of the events of a watch.
+/// Media type of a stream of watch events.
 pub(crate) const SEQUENCE: &str = "application/cbor-seq";
 
-/// The tag "self-described CBOR", which begins every object.
+/// The "self-described CBOR" tag, which precedes every object.
 const SELF_DESCRIBED: u64 = 55_799;
 
 pub(crate) fn encode(value: &Value) -> Vec<u8> {
     write(&object(value))
 }
 
-/// An event of a watch. Event and object have the tag.
+/// Encodes a watch event. Both the event and its object are tagged.
 pub(crate) fn encode_event(kind: &str, value: &Value) -> Vec<u8> {
     let members = vec![(text("type"), text(kind)), (text("object"), object(value))];
     write(&Cbor::Tag(SELF_DESCRIBED, Box::new(Cbor::Map(members))))
@@ -36,7 +36,7 @@ fn object(value: &Value) -> Cbor {
     Cbor::Tag(SELF_DESCRIBED, Box::new(to_cbor(value)))
 }
 
-/// Kubernetes writes texts as byte strings, since Go does not know whether they are UTF-8.
+/// Kubernetes encodes strings as byte strings, because Go strings need not be valid UTF-8.
 fn text(text: &str) -> Cbor {
     Cbor::Bytes(text.as_bytes().to_vec())
 }

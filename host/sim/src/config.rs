@@ -1,4 +1,4 @@
-//! Settings of a simulator.
+//! Simulator configuration.
 
 use std::{fmt, net::SocketAddr, path::PathBuf, str::FromStr, time::Duration};
 
@@ -8,33 +8,32 @@ use crate::{faults::Faults, version::Version};
 pub struct SimConfig {
     /// Address to listen on; port 0 = any free port.
     pub listen: SocketAddr,
-    /// Use TLS with a new certificate. Otherwise plain HTTP, both 1.1 and 2.
+    /// Whether to serve TLS with a generated certificate. Otherwise the server speaks plain HTTP/1.1 and HTTP/2.
     pub tls: bool,
-    /// Objects that are created at the start.
+    /// Objects that are created at startup.
     pub seed_objects: Seed,
-    /// Faults from the start. They can be changed later with [`crate::Sim::faults`].
+    /// Initial faults. They can be changed later with [`crate::Sim::faults`].
     pub faults: Faults,
-    /// Number of threads. Connections are assigned to them in turn.
+    /// Number of threads. Connections are assigned to them round-robin.
     pub threads: usize,
     /// HTTP/2 SETTINGS_MAX_CONCURRENT_STREAMS; kube-apiserver's default is 100.
     pub max_concurrent_streams: u32,
-    /// True if requests without credentials have all permissions. Otherwise they count as `system:anonymous`, who may
-    /// read only health and version (403 for everything else), as on a real server.
+    /// True if requests without credentials have all permissions. Otherwise they are treated as `system:anonymous`,
+    /// which may read only the health and version endpoints (403 for everything else), as on a real server.
     pub open: bool,
-    /// Changes that are kept per resource, for watches and continued lists. Requests that need older ones are answered
+    /// Number of changes retained per resource, for watches and paginated lists. Requests that need older changes fail
     /// with 410.
     pub history_events: usize,
     /// Number of lines in each container's log.
     pub log_lines: usize,
-    /// Append all requests to this file, with their bodies, as kube-apiserver's audit log has them.
+    /// Append all requests and their bodies to this file, in kube-apiserver's audit log format.
     pub audit_log: Option<PathBuf>,
     /// How long pods take from one phase to the next.
     pub lifecycle: Lifecycle,
-    /// True if the simulator also plays kube-controller-manager and virt-controller, which create the pods of
-    /// Deployments, StatefulSets, DaemonSets, Jobs and virtual machines. Pods, nodes and namespaces change their state
-    /// in any case.
+    /// True to also simulate kube-controller-manager and virt-controller, which create the pods of Deployments,
+    /// StatefulSets, DaemonSets, Jobs and VMs. Pods, nodes and namespaces go through their lifecycle either way.
     pub controllers: bool,
-    /// The release of Kubernetes that the server reports and behaves like.
+    /// The Kubernetes version that the server reports and emulates.
     pub version: Version,
 }
 
@@ -58,13 +57,12 @@ impl Default for SimConfig {
     }
 }
 
-/// Delays in the life cycle of pods (Pending, bound to a node, Running, removed after deletion) and of virtual
-/// machines.
+/// Delays in the lifecycle of pods (Pending, bound to a node, Running, removed after deletion) and of VMs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lifecycle {
-    /// Time from the creation of a pod until it has a node.
+    /// Time from the creation of a pod until it is bound to a node.
     pub schedule: Duration,
-    /// Time from getting a node until a pod is Running and Ready.
+    /// Time from binding until a pod is Running and Ready.
     pub start: Duration,
     /// Time from the deletion of a running pod to its removal.
     pub terminate: Duration,
@@ -72,10 +70,10 @@ pub struct Lifecycle {
     pub complete: Duration,
     /// Time from Scheduled to Running, for VirtualMachineInstances.
     pub boot: Duration,
-    /// Largest random delay that is added to `start` and `boot`, uniformly distributed.
+    /// Maximum random delay that is added to `start` and `boot`, uniformly distributed.
     pub jitter: Duration,
-    /// Seed for these random delays and for random parts of names. A delay also depends on the object's namespace and
-    /// name, and on nothing else, so each object has the same delay in every run.
+    /// Seed for the jitter and for generated name suffixes. The jitter depends only on the seed and the object's
+    /// namespace and name, so each object has the same delay in every run.
     pub seed: u64,
 }
 
@@ -93,10 +91,10 @@ impl Default for Lifecycle {
     }
 }
 
-/// Objects that are created at the start.
+/// Objects that are created at startup.
 ///
-/// Parsed from a text such as `nodes=10,namespaces=4,pods=250,configmaps=100,kubevirt=true`. All keys are optional and
-/// may have any order; missing keys have their default.
+/// Parsed from a string such as `nodes=10,namespaces=4,pods=250,configmaps=100,kubevirt=true`. All keys are optional
+/// and may appear in any order; missing keys take their default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Seed {
     /// Number of nodes, named `node-<i>`.
@@ -111,7 +109,7 @@ pub struct Seed {
     pub secrets: u32,
     /// Number of Services in each `ns-<i>`, named `svc-<i>`.
     pub services: u32,
-    /// True if there are KubeVirt's CustomResourceDefinitions and controllers.
+    /// True to install KubeVirt's CustomResourceDefinitions and controllers.
     pub kubevirt: bool,
 }
 
@@ -149,7 +147,7 @@ pub enum SeedError {
     BadSwitch { key: String, value: String },
 }
 
-/// Largest number for each key. More objects would fit neither into memory nor into the digits of their names.
+/// Maximum value of each key. More objects would fit neither in memory nor in the digits of their names.
 const MAX_COUNT: u32 = 10_000_000;
 
 impl FromStr for Seed {

@@ -1,11 +1,11 @@
-//! The log of each container: numbered lines, the same for all.
+//! The simulated container log: numbered lines, identical for all containers.
 
 use std::sync::Arc;
 
 #[derive(Clone, Debug)]
 pub(crate) struct ContainerLog {
     pub(crate) text: bytes::Bytes,
-    /// Offsets at which the lines begin.
+    /// The byte offset of each line.
     pub(crate) starts: Arc<[usize]>,
 }
 

@@ -99,7 +99,7 @@ fn qos_class(spec: &Value) -> &'static str {
     }
 }
 
-/// Selects the pods of a Job by its uid, unless the Job has a selector.
+/// Makes a Job select its pods by its uid, unless it already has a selector.
 fn job_selector(job: &mut Value) {
     if job["spec"]["manualSelector"] == true || !job["spec"]["selector"].is_null() {
         return;
@@ -180,7 +180,7 @@ fn service(value: &mut Value) {
     fill(&mut value["status"], json!({"loadBalancer": {}}));
 }
 
-/// Made up, in 10.96.0.0/12.
+/// A random address in 10.96.0.0/12.
 fn cluster_ip() -> String {
     let n = new_uid()
         .bytes()

@@ -1,4 +1,4 @@
-//! Answers requests for paths that are not resources: health, version, discovery, OpenAPI and metrics.
+//! Serves the non-resource paths: health, version, discovery, OpenAPI and metrics.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::{
     version::Version,
 };
 
-/// Answers health checks, which need no credentials and have no faults.
+/// Serves the health checks, which need no credentials and are exempt from fault injection.
 pub(crate) fn health(path: &str, query: &str) -> Option<Answer> {
     let path = path.strip_suffix('/').unwrap_or(path);
     let mut segments = path.strip_prefix('/')?.split('/');
@@ -35,7 +35,7 @@ pub(crate) fn health(path: &str, query: &str) -> Option<Answer> {
     }
 }
 
-/// Answers a GET for a path that is not a resource.
+/// Serves a GET request for a non-resource path.
 pub(crate) fn serve(
     shared: &Arc<Shared>,
     path: &str,
@@ -81,7 +81,7 @@ pub(crate) fn serve(
     })
 }
 
-/// The answer to an unknown path: a Status within a built-in API group, text elsewhere.
+/// The response to an unknown path: a Status within a built-in API group, plain text elsewhere.
 pub(crate) fn nothing_at(shared: &Shared, path: &str) -> Result<Answer, Status> {
     let mut segments = path.split('/').filter(|s| !s.is_empty());
     let served = match (segments.next(), segments.next()) {
@@ -215,7 +215,7 @@ fn resources(registry: &Registry, group: &str, version: &str) -> Answer {
             "kind": resource.kind, "verbs": verbs(resource),
         });
         add_names(&mut entry, resource);
-        // A group with subresources alone lists no parents.
+        // A group that has only subresources does not list their parent resources.
         list.extend((!resource.kind.is_empty()).then_some(entry));
         for name in &resource.subresources {
             let ([of_group, of_version, kind], verbs) = subresource(resource, name);
@@ -351,8 +351,8 @@ fn path_of(group: &str, version: &str) -> String {
     }
 }
 
-/// An OpenAPI v3 document. It has the query parameters that clients look for (`fieldValidation`, `dryRun`), but no
-/// schemas, so that clients leave the validation to the server.
+/// An OpenAPI v3 document. It has the query parameters that clients check for (`fieldValidation`, `dryRun`) but no
+/// schemas, so that clients leave validation to the server.
 fn openapi_document(release: Version, registry: &Registry, group: &str, version: &str) -> Value {
     let mut paths = serde_json::Map::new();
     let parameters = ["dryRun", "fieldManager", "fieldValidation", "force"]

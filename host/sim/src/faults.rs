@@ -1,22 +1,22 @@
-//! Faults that the simulator causes on request. They can be changed while it runs.
+//! Fault injection. The faults can be changed while the simulator runs.
 //!
-//! [`Faults::from_str`] parses terms separated by commas. Each term may occur once.
+//! [`Faults::from_str`] parses comma-separated terms. Each term may occur once.
 //!
 //! | term | meaning |
 //! | --- | --- |
 //! | `latency=5ms` | delays every response by this time |
 //! | `jitter=2ms` | delays every response by a random time of up to 2 ms, in addition to `latency` |
-//! | `capacity=2000` | answers at most 2 000 requests per second, the others queue; with `capacity=2000:0.1` the time for a request varies by up to 10 % |
-//! | `stall=1s@3s` | holds back all responses for 1 s, once, 3 s after the first request |
-//! | `429=0.1:1s` | rejects this share of requests with 429 and `Retry-After: 1` (default 1 s) |
-//! | `5xx=0.01` | answers this share of requests with 500, 503 or 504, in equal parts |
-//! | `reset=0.001` | resets the TCP connection for this share of requests, half of the time in the middle of the body |
+//! | `capacity=2000` | serves at most 2,000 requests per second and queues the rest; with `capacity=2000:0.1` the service time varies by up to 10 % |
+//! | `stall=1s@3s` | stalls all responses for 1 s, once, 3 s after the first request |
+//! | `429=0.1:1s` | rejects this fraction of requests with 429 and `Retry-After: 1` (default 1 s) |
+//! | `5xx=0.01` | fails this fraction of requests with 500, 503 or 504, in equal parts |
+//! | `reset=0.001` | resets the TCP connection for this fraction of requests, half of the time in the middle of the body |
 //! | `goaway=50` | sends a GOAWAY after this many requests on a connection, and finishes those in flight |
-//! | `truncate=0.01` | ends this share of bodies halfway (HTTP/2 RST_STREAM, HTTP/1.1 short body) |
+//! | `truncate=0.01` | truncates this fraction of bodies halfway (HTTP/2 RST_STREAM, HTTP/1.1 short body) |
 //! | `seed=7` | sets the seed for all random choices |
 //!
-//! Durations are a number with `ns`, `us`, `ms`, `s` or `m`; shares go from 0 to 1. With the same seed, the i-th request has the
-//! same fault in every run. Health checks have no faults.
+//! Durations are a number followed by `ns`, `us`, `ms`, `s` or `m`; fractions range from 0 to 1. With the same seed,
+//! the i-th request gets the same fault in every run. Health checks are exempt from faults.
 
 use std::{
     str::FromStr,
@@ -31,38 +31,38 @@ use kperf_formats::go_duration;
 use kperf_splitmix::SplitMix64;
 use parking_lot::RwLock;
 
-/// The faults of the server, and how often they occur. By default there are none.
+/// The faults to inject, and how often they occur. By default there are none.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Faults {
     /// Delay of every response.
     pub latency: Duration,
-    /// Largest random delay that is added to `latency`.
+    /// Maximum random delay that is added to `latency`.
     pub jitter: Duration,
-    /// How many requests the server can handle; none = unlimited.
+    /// The server's maximum throughput; `None` means unlimited.
     pub capacity: Option<Capacity>,
     /// A single period in which all responses are delayed.
     pub stall: Option<Stall>,
-    /// Share of requests that are rejected with 429.
+    /// Fraction of requests that are rejected with 429.
     pub too_many_requests_share: f64,
     /// `Retry-After` of these 429 responses, rounded up to whole seconds.
     pub retry_after: Duration,
-    /// Share of requests that are answered with 500, 503 or 504.
+    /// Fraction of requests that fail with 500, 503 or 504.
     pub server_error_share: f64,
-    /// Share of requests whose connection is reset.
+    /// Fraction of requests whose connection is reset.
     pub reset_share: f64,
     /// A GOAWAY is sent after this many requests on a connection; 0 = never.
     pub goaway_every: u64,
-    /// Share of responses whose body ends halfway.
+    /// Fraction of responses whose body is truncated halfway.
     pub truncate_share: f64,
     /// Seed for all random choices.
     pub seed: u64,
 }
 
-/// Limits the server to one request at a time.
+/// Limits throughput: the server handles one request at a time and queues the rest.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Capacity {
     pub per_second: f64,
-    /// How much the time for a request may differ from the mean, as a share of it.
+    /// Maximum deviation of the service time from its mean, as a fraction of the mean.
     pub noise_share: f64,
 }
 
@@ -190,7 +190,7 @@ impl FaultControl {
         self.0.set(faults);
     }
 
-    /// Holds back all responses for `length`, starting now.
+    /// Stalls all responses for `duration`, starting now.
     pub fn stall(&self, length: Duration) {
         let until = self.0.nanos(Instant::now() + length);
         self.0.stalled_until_ns.fetch_max(until, Ordering::SeqCst);
@@ -202,14 +202,14 @@ impl FaultControl {
 #[derive(Debug)]
 pub(crate) struct FaultState {
     epoch: Instant,
-    /// False if no fault is configured. Then this flag is all that a request has to read.
+    /// False if no fault is configured. A request then reads only this flag.
     active: AtomicBool,
     faults: RwLock<Faults>,
     requests: AtomicU64,
     /// Start and end of the configured stall; set by the first request.
     window: RwLock<OnceLock<(Instant, Instant)>>,
     stalled_until_ns: AtomicU64,
-    /// When a server with limited capacity will have answered all requests so far.
+    /// When a server with limited capacity will have served all queued requests.
     free_at_ns: AtomicU64,
 }
 
@@ -257,7 +257,7 @@ impl FaultState {
         u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Selects the faults of the next request; none if no faults are configured.
+    /// Selects the faults of the next request; `None` if no faults are configured.
     pub(crate) fn next(&self) -> Option<Verdict> {
         if !self.active.load(Ordering::Relaxed) {
             return None;
@@ -291,7 +291,7 @@ impl FaultState {
         Duration::from_nanos(done(before) - now_ns)
     }
 
-    /// End of the current stall; none if there is none now.
+    /// End of the current stall; `None` if the server is not stalled.
     pub(crate) fn stalled_until(&self) -> Option<Instant> {
         if !self.active.load(Ordering::Relaxed) {
             return None;
@@ -348,7 +348,7 @@ fn verdict(faults: &Faults, index: u64) -> Verdict {
     Verdict { delay, fault }
 }
 
-/// Converts random bits to a number from 0 to below 1.
+/// Converts random bits to a number in [0, 1).
 fn unit(random: u64) -> f64 {
     // An f64 has 53 significant bits, so all results are equally likely.
     #[allow(clippy::cast_precision_loss, reason = "53 bits are exact")]

@@ -12,24 +12,24 @@ use crate::{
     body::Body,
 };
 
-/// Size from which on responses are compressed, as in kube-apiserver.
+/// Only responses larger than this are compressed, as in kube-apiserver.
 const MIN_BYTES: u64 = 128 << 10;
 const LEVEL: Compression = Compression::new(1);
-/// Bytes that are compressed before other requests on the same thread get a turn.
+/// Number of bytes that are compressed before yielding to other requests on the same thread.
 const TURN_BYTES: usize = 64 << 10;
 /// Number of compressed responses that are cached.
 const KEPT: usize = 4;
 
-/// Compresses responses. Unlike the real server, it does not compress an unchanged list again, because the simulator
-/// may share its cores with the load generator.
+/// Compresses responses. Unlike the real server, it caches the result and does not compress an unchanged list again,
+/// because the simulator may share its cores with the load generator.
 #[derive(Debug, Default)]
 pub(crate) struct Gzip {
-    /// Pairs of plain and compressed bodies, the most recent first.
+    /// Pairs of uncompressed and compressed bodies, most recent first.
     kept: Mutex<VecDeque<(Vec<Bytes>, Bytes)>>,
 }
 
 impl Gzip {
-    /// Compresses a response if it is large, and the request's headers accept gzip.
+    /// Compresses a response if it is large and the request accepts gzip.
     pub(crate) async fn compress(&self, headers: &HeaderMap, answer: Answer) -> Answer {
         let is_large = answer.body.len().is_some_and(|bytes| bytes > MIN_BYTES);
         if !is_large || answer.content_type == TEXT || !takes_gzip(headers) {
@@ -71,7 +71,7 @@ async fn packed(plain: &[Bytes]) -> Bytes {
     encoder.finish().unwrap_or_default().into()
 }
 
-/// A complete gzip member. kube-apiserver ends a member whenever it flushes a watch.
+/// Compresses `text` into a complete gzip member. kube-apiserver ends a member whenever it flushes a watch.
 pub(crate) fn member(text: &[u8]) -> Vec<u8> {
     let mut encoder = GzEncoder::new(Vec::new(), LEVEL);
     // Writing into memory cannot fail.

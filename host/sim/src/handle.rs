@@ -32,7 +32,7 @@ use crate::{
     verbs,
 };
 
-/// Largest request body; the same limit as in kube-apiserver.
+/// Maximum size of a request body; the same limit as in kube-apiserver.
 const MAX_BODY_BYTES: usize = 3 * 1024 * 1024;
 
 /// State shared by all requests.
@@ -51,7 +51,7 @@ pub(crate) struct Shared {
     pub(crate) threads: usize,
 }
 
-/// A request to a resource.
+/// A parsed request for a resource.
 pub(crate) struct Call<'a> {
     pub(crate) shared: &'a Arc<Shared>,
     pub(crate) resource: Arc<Resource>,

@@ -1,5 +1,5 @@
-//! Reads JSON values like Go structs, where missing values are empty ones, and sets fields, replacing values of the
-//! wrong type.
+//! Helpers for untyped JSON. Readers treat missing values as empty, like Go's zero values. Writers replace values of
+//! the wrong type.
 
 use serde_json::{Map, Value, json};
 
@@ -35,7 +35,7 @@ pub(crate) fn as_object(value: &mut Value) -> &mut Map<String, Value> {
     }
 }
 
-/// The list under `key`; created if it is missing.
+/// The array under `key`; created if it is missing.
 pub(crate) fn list<'a>(map: &'a mut Map<String, Value>, key: &str) -> &'a mut Vec<Value> {
     let list = map.entry(key).or_insert(Value::Null);
     if !list.is_array() {

@@ -1,10 +1,10 @@
 //! An in-memory Kubernetes API server, for load tests without a cluster and for our own tests.
 //!
-//! The way of a request: `server` (socket, TLS, HTTP) → `handle` (faults, credentials) → `route` → `verbs` → `store`. The
-//! response is built by `answer` and `body`, and compressed by `gzip` if it is large. `types` rejects values that Go could not
-//! decode. `lifecycle` plays the controllers, and `seed` creates the first objects.
+//! A request passes through `server` (socket, TLS, HTTP) → `handle` (faults, authentication) → `route` → `verbs` →
+//! `store`. The response is built by `response` and `body`, and compressed by `gzip` if it is large. `types` rejects
+//! values that Go could not decode. `lifecycle` simulates the controllers, and `seed` creates the initial objects.
 //!
-//! [`limit`] lists known differences from kube-apiserver.
+//! [`limitations`] lists known differences from kube-apiserver.
 //!
 //! ```no_run
 //! let sim = kperf_sim::Sim::start(kperf_sim::SimConfig::default())?;
@@ -111,7 +111,7 @@ impl fmt::Debug for Sim {
 }
 
 impl Sim {
-    /// Starts the server on its own threads. Returns when it listens and all objects have been created.
+    /// Starts the server on its own threads. Returns once it is listening and all seed objects have been created.
     pub fn start(config: SimConfig) -> Result<Self, SimError> {
         let listen = |source| SimError::Listen {
             address: config.listen,
@@ -218,7 +218,7 @@ impl Sim {
         self.url.clone()
     }
 
-    /// Certificate of the authority, PEM.
+    /// The CA certificate, PEM.
     pub fn ca_pem(&self) -> &str {
         &self.shared.credentials.ca_pem
     }
@@ -238,7 +238,7 @@ impl Sim {
         &self.shared.credentials.client_key_pem
     }
 
-    /// A kubeconfig in YAML, which contains the authority and the token.
+    /// A kubeconfig in YAML, which contains the CA certificate and the token.
     pub fn kubeconfig(&self) -> String {
         let encode = |text: &str| base64::engine::general_purpose::STANDARD.encode(text);
         let mut cluster = json!({"server": self.url});

@@ -1,10 +1,10 @@
-//! Plays the controllers, the scheduler and the kubelets: pods get a node, start, and are removed; workloads get their
-//! pods; and when a namespace or an owner is deleted, the objects that belong to it are deleted too.
+//! Simulates the controllers, the scheduler and the kubelets: pods are bound to a node, start, and are removed;
+//! workloads create their pods; and deleting a namespace or an owner deletes the objects that belong to it.
 //!
-//! One task follows the changes in the store and keeps a [`queue`] of steps that are due. Each step reads the current
-//! object, and does nothing if it has already changed, so it never conflicts with a client. Two results are updated
-//! with each change, because computing them would mean to look at many objects: the pods of each controller
-//! ([`members`]), and the free capacity of nodes ([`capacity`]).
+//! One task receives the store's changes and keeps a [`queue`] of scheduled steps. Each step reads the current object
+//! and does nothing if the object has already changed, so it never conflicts with a client. Two indexes are updated
+//! incrementally with each change, because recomputing them would scan many objects: the pods of each controller
+//! ([`members`]) and the free capacity of nodes ([`capacity`]).
 
 mod capacity;
 mod child;
@@ -64,12 +64,12 @@ const SYNC_DELAY: Duration = Duration::from_millis(5);
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Played {
     pub(crate) delays: Lifecycle,
-    /// True if Deployments, Jobs and other workloads get their pods.
+    /// True if the controllers of Deployments, Jobs and other workloads run.
     pub(crate) controllers: bool,
     pub(crate) kubevirt: bool,
 }
 
-/// Runs until `stop` is ready.
+/// Runs until `stop` is signalled.
 pub(crate) async fn run(
     store: Arc<Store>,
     played: Played,
@@ -102,7 +102,7 @@ pub(crate) async fn run(
     }
 }
 
-/// The node on which a pod uses resources.
+/// The node that a pod is bound to, and the resources that the pod uses there.
 #[derive(Debug)]
 struct Place {
     node: String,
@@ -124,7 +124,7 @@ struct Worker {
     events: EventLog,
     /// State of the random generator for names.
     random: u64,
-    /// True once the objects that existed before the first change were read.
+    /// True once the objects that existed before the first change have been indexed.
     primed: bool,
 }
 
@@ -146,7 +146,7 @@ impl Worker {
         }
     }
 
-    /// Reads the objects that existed before the first change. This is delayed until that change, because it means to
+    /// Indexes the objects that existed before the first change. This is deferred until that change, because it has to
     /// read all objects.
     fn prime(&mut self) {
         if std::mem::replace(&mut self.primed, true) {
@@ -163,7 +163,7 @@ impl Worker {
         }
     }
 
-    /// Reacts to a change: updates the counts and schedules the necessary steps.
+    /// Handles a change: updates the indexes and schedules the necessary steps.
     fn follow(&mut self, change: &Changed) {
         self.prime();
         for dependent in &change.dependents {
@@ -250,7 +250,7 @@ impl Worker {
         }
     }
 
-    /// Reads the current state of an object, so that late and repeated notifications do no harm.
+    /// Updates the indexes from an object's current state, so that late and repeated notifications are harmless.
     fn observe(&mut self, kind: Kind, namespace: &str, name: &str) {
         let object = self.read(kind, namespace, name);
         let value = object.as_ref().map(|object| &object.value);
@@ -328,7 +328,7 @@ impl Worker {
         }
     }
 
-    /// Schedules the controller for an object.
+    /// Schedules a sync of an object by its controller.
     fn sync(&mut self, kind: Kind, namespace: &str, name: &str) {
         if !self.played.controllers || (kind.is_kubevirt() && !self.played.kubevirt) {
             return;
@@ -337,7 +337,7 @@ impl Worker {
         self.queue.push(Instant::now() + SYNC_DELAY, task);
     }
 
-    /// Schedules the controller for the owner of an object.
+    /// Schedules a sync of an object's controlling owner.
     fn sync_owner(&mut self, object: &Object) {
         let Some(owner) = controller_of(&object.value) else {
             return;
@@ -374,7 +374,7 @@ impl Worker {
     }
 }
 
-/// The owner reference that marks the controller.
+/// The owner reference with `controller: true`.
 fn controller_of(value: &Value) -> Option<&Value> {
     value["metadata"]["ownerReferences"]
         .as_array()?

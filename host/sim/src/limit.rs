@@ -1,5 +1,5 @@
-//! Known differences from kube-apiserver. The simulator's help prints them, and conformance tests that are affected by
-//! one refer to it.
+//! Known differences from kube-apiserver. The simulator's help prints them, and each conformance test that is affected
+//! by a difference refers to it.
 
 pub const PROTOBUF: &str =
     "CustomResourceDefinitions are never protobuf: JSON where the client takes it too, else 406.";

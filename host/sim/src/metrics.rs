@@ -24,7 +24,7 @@ const BUCKETS: [f64; 23] = [
     10.0, 15.0, 20.0, 30.0, 45.0, 60.0,
 ];
 
-/// The properties of a request that are counted.
+/// The labels under which a request is counted.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Sample {
     verb: &'static str,
@@ -66,7 +66,7 @@ impl Sample {
                 "update" => "PUT",
                 "patch" if is_apply => "APPLY",
                 "patch" => "PATCH",
-                // Deletions of collections are no verb of their own: the real server goes by the HTTP method.
+                // `deletecollection` has no verb label of its own: the real server uses the HTTP method.
                 _ => "DELETE",
             },
             resource: Some(Arc::clone(resource)),
@@ -76,8 +76,8 @@ impl Sample {
     }
 }
 
-/// Address of the collection, verb, subresource, scope. This is cheap to hash; labels are only built when the metrics are
-/// read.
+/// Address of the resource, verb, subresource and scope. This is cheap to hash; the label strings are only built when
+/// the metrics are scraped.
 type Key = (usize, &'static str, &'static str, &'static str);
 
 #[derive(Debug, Default)]
@@ -92,7 +92,7 @@ struct Series {
 #[derive(Debug)]
 pub(crate) struct Metrics {
     requests: Mutex<HashMap<Key, Series>>,
-    /// Number of requests rejected with 429 because of configured faults.
+    /// Number of requests rejected with 429 by fault injection.
     rejected: AtomicU64,
     process: Process,
 }
@@ -111,7 +111,7 @@ impl Metrics {
         self.process.join();
     }
 
-    /// Counts a request that was rejected with 429 because of configured faults.
+    /// Counts a request that was rejected with 429 by fault injection.
     pub(crate) fn reject(&self) {
         self.rejected.fetch_add(1, Ordering::Relaxed);
     }

@@ -6,7 +6,7 @@ use crate::faults::mix;
 
 /// No vowels and no characters that look alike, as in the real server.
 const ALPHABET: &[u8; 27] = b"bcdfghjklmnpqrstvwxz2456789";
-/// Longest prefix of a generated name.
+/// Maximum length of the prefix of a generated name.
 const MAX_PREFIX: usize = 58;
 
 /// Converts a random number to letters for a name.
@@ -24,7 +24,7 @@ pub(crate) fn random_name(prefix: &str, random: u64) -> String {
     prefix.chain(letters(random).take(5)).collect()
 }
 
-/// A hash of a text that is the same in every run.
+/// A string hash that is stable across runs.
 pub(crate) fn hash(text: &str, seed: u64) -> u64 {
     text.bytes()
         .fold(seed, |state, byte| mix(state ^ u64::from(byte)))

@@ -1,4 +1,4 @@
-//! Pod Security: rejects pods that access their node, depending on the label of their namespace.
+//! Pod Security admission: rejects pods that access their node, depending on the `enforce` label of their namespace.
 
 use serde_json::Value;
 
@@ -34,7 +34,7 @@ pub(crate) fn admit(
     Err(Status::forbidden(resource, name, &why))
 }
 
-/// Violations of the level `baseline` by which a pod would access its node.
+/// The violations of the `baseline` level that would give a pod access to its node.
 fn violations(spec: &Value) -> Vec<String> {
     let list = |value: &Value| value.as_array().cloned().unwrap_or_default();
     let names = |objects: &[Value]| {

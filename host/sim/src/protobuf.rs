@@ -1,6 +1,6 @@
 //! Objects in the Kubernetes protobuf envelope: `k8s\0`, followed by a `runtime.Unknown` that contains the object.
 //!
-//! When a body is decoded, unknown fields lead to an error, to which the caller answers 415; they are never ignored silently.
+//! Decoding fails on unknown fields, and the caller responds with 415; they are never silently ignored.
 
 mod encode;
 
@@ -13,10 +13,10 @@ use crate::types::{Field, GoType, Shape};
 /// Media type of the Kubernetes protobuf envelope.
 pub(crate) const MEDIA_TYPE: &str = "application/vnd.kubernetes.protobuf";
 
-/// Media type of the events of a watch.
+/// Media type of a stream of watch events.
 pub(crate) const STREAM: &str = "application/vnd.kubernetes.protobuf;stream=watch";
 
-/// Largest depth of nested messages. Only the schemas of CustomResourceDefinitions can be nested without limit.
+/// Maximum depth of nested messages. Only the schemas of CustomResourceDefinitions can be nested without limit.
 const MAX_DEPTH: usize = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -84,7 +84,7 @@ fn next_field<'a>(input: &mut &'a [u8]) -> Result<(u64, Wire<'a>), DecodeError> 
     Ok((tag >> 3, wire))
 }
 
-/// Finds a field in a message. If it occurs several times, the last value counts.
+/// Finds a field in a message. If the field occurs several times, the last value wins.
 fn value_at(mut input: &[u8], number: u64) -> Result<Option<Wire<'_>>, DecodeError> {
     let mut found = None;
     while !input.is_empty() {

@@ -1,4 +1,4 @@
-//! All resources: built-in ones, and those from CustomResourceDefinitions.
+//! The registry of API resources: built-in resources and custom resources.
 
 use std::sync::Arc;
 
@@ -24,8 +24,7 @@ pub(crate) struct Resource {
     pub(crate) short_names: Vec<String>,
     pub(crate) categories: Vec<String>,
     pub(crate) subresources: Vec<String>,
-    /// True if it is defined by a CustomResourceDefinition. Then list items include their kind, and strategic merge
-    /// patches are not allowed.
+    /// True for a custom resource. Its list items include their kind, and it does not support strategic merge patches.
     pub(crate) custom: bool,
     /// The Go type into which the real server decodes an object. For custom resources it decodes only the metadata.
     go_type: Option<GoType>,
@@ -59,9 +58,9 @@ impl Resource {
         self.go_type.map_or(Ok(()), |of| of.check(typed))
     }
 
-    /// True if objects can be written in protobuf.
+    /// True if objects can be encoded as protobuf.
     pub(crate) fn has_protobuf(&self) -> bool {
-        // The schemas in CustomResourceDefinitions have encodings of their own.
+        // The schemas in CustomResourceDefinitions use custom protobuf encodings.
         !self.custom && self.group != "apiextensions.k8s.io"
     }
 
@@ -74,7 +73,7 @@ impl Resource {
     }
 }
 
-/// All resources. A registry never changes: a new one replaces it, so that each request works with a consistent
+/// All resources. A registry is immutable and is replaced as a whole, so that each request works with a consistent
 /// snapshot.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Registry {

@@ -70,7 +70,7 @@ pub(crate) fn route(path: &str) -> Route<'_> {
     }
 }
 
-/// Query parameters of all verbs together.
+/// The query parameters of all verbs.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Params {
     pub(crate) watch: bool,

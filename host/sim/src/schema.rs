@@ -1,4 +1,4 @@
-//! Validates objects by the schemas of CustomResourceDefinitions, as far as types and required fields are concerned.
+//! Validates custom resources against the schema of their CustomResourceDefinition: types and required fields only.
 
 use serde_json::Value;
 

@@ -1,5 +1,4 @@
-//! Creates the objects that exist from the start. Their names and structure are documented, because load profiles refer
-//! to them.
+//! Creates the initial objects. Their names and structure are documented, because load profiles refer to them.
 //!
 //! A seeded pod is as large as a small real one (about 3 KB of JSON). It has labels, environment, probes, a projected
 //! token volume, tolerations, conditions and container status, but no managedFields.
@@ -11,7 +10,7 @@ use crate::{
     time::now_rfc3339, verbs, version::Version,
 };
 
-/// Free places for pods on each node, in addition to those created at the start. The default limit of the kubelet.
+/// Free pod slots on each node, in addition to the seeded pods. This is the kubelet's default `maxPods`.
 const MAX_PODS: u32 = 110;
 
 pub(crate) fn seed(store: &Store, seed: &Seed) {
@@ -28,7 +27,7 @@ pub(crate) fn seed(store: &Store, seed: &Seed) {
         }
         defaults::apply(&resource, &mut value);
         let name = text_of(&value["metadata"]["name"]).to_owned();
-        // This cannot fail, because all names are different.
+        // This cannot fail, because all names are unique.
         let _ = store.create(&resource, namespace, &name, value);
     };
     let add = |plural: &str, namespace: &str, value: Value| add_of("", plural, namespace, value);
@@ -155,8 +154,7 @@ pub(crate) fn node_info(version: Version) -> Value {
 
 fn node(i: u32, seed: &Seed, version: Version, now: &str) -> Value {
     let name = format!("node-{i}");
-    // The capacity depends on the number of pods created at the start, so that there is room for benchmarks even with
-    // few nodes.
+    // Capacity scales with the number of seeded pods, so that benchmarks can schedule pods even with few nodes.
     let seeded = (seed.pods * seed.namespaces).div_ceil(seed.nodes.max(1));
     let size = 1 + seeded / MAX_PODS;
     let resources = json!({
@@ -245,7 +243,7 @@ fn pod(namespace: &str, namespace_index: u32, i: u32, nodes: u32, now: &str) -> 
     value
 }
 
-/// IP address number n in the pod network.
+/// The n-th IP address of the pod network.
 pub(crate) fn pod_ip(n: u32) -> String {
     format!("10.{}.{}.{}", 64 + n / 65_536 % 64, n / 256 % 256, n % 256)
 }

@@ -1,10 +1,10 @@
-//! Label and field selectors. They are parsed once per request, and matched with stored objects.
+//! Label and field selectors. They are parsed once per request and matched against stored objects.
 
 use serde_json::Value;
 
 use crate::{registry::Resource, status::Status};
 
-/// Label requirements, which must all be met. Without any, everything matches.
+/// Label requirements, all of which must be met. An empty selector matches everything.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct LabelSelector(Vec<LabelRequirement>);
 
@@ -294,7 +294,7 @@ impl LabelSelector {
     }
 }
 
-/// Field requirements, which must all be met. Without any, everything matches.
+/// Field requirements, all of which must be met. An empty selector matches everything.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct FieldSelector(Vec<FieldRequirement>);
 

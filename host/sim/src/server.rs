@@ -1,4 +1,4 @@
-//! Accepts connections, with TLS, HTTP/1.1 and HTTP/2, and applies the faults of whole connections (GOAWAY, reset).
+//! Accepts connections (TLS, HTTP/1.1 and HTTP/2) and injects connection-level faults (GOAWAY, reset).
 
 use std::{
     convert::Infallible,
@@ -32,7 +32,7 @@ pub(crate) struct ConnectionState {
     goaway: Notify,
     reset: AtomicBool,
     reset_now: Notify,
-    /// True if the client has presented a certificate of the simulator's authority.
+    /// True if the client has presented a certificate signed by the simulator's CA.
     pub(crate) client_certificate: AtomicBool,
 }
 
@@ -107,7 +107,7 @@ impl AsyncWrite for Socket {
     }
 }
 
-/// Accepts connections until `stop` is ready, and assigns them to the threads in turn.
+/// Accepts connections until `stop` is signalled, and assigns them to the threads round-robin.
 pub(crate) async fn accept(
     listener: std::net::TcpListener,
     workers: Vec<mpsc::UnboundedSender<std::net::TcpStream>>,
@@ -138,7 +138,7 @@ pub(crate) async fn accept(
     }
 }
 
-/// Serves the connections of one thread, until `stop` is ready.
+/// Serves the connections of one thread until `stop` is signalled.
 pub(crate) async fn work(
     mut connections: mpsc::UnboundedReceiver<std::net::TcpStream>,
     shared: Arc<Shared>,

@@ -111,7 +111,7 @@ impl Status {
         Self::conflict_about(&resource.group, &resource.plural, name, why)
     }
 
-    /// A precondition of a deletion is not met. The message names the kind instead of the resource.
+    /// A precondition of a deletion failed. The message names the kind instead of the resource.
     pub(crate) fn precondition(resource: &Resource, name: &str, why: &str) -> Self {
         Self::conflict_about(&resource.group, &resource.kind, name, why)
     }
@@ -182,7 +182,7 @@ impl Status {
         Self::invalid("meta.k8s.io", kind, "", &[error])
     }
 
-    /// The result of a patch is not a valid object. `shown` is that result as text.
+    /// The patched object is invalid. `value` is the text that the message quotes as the invalid value.
     pub(crate) fn invalid_patch(shown: String, why: &str) -> Self {
         Self::invalid("", "", "", &[FieldError::invalid("patch", shown, why)])
     }
@@ -201,7 +201,7 @@ impl Status {
         Self::plain(401, "Unauthorized", "Unauthorized")
     }
 
-    /// A request is forbidden. `why` completes the sentence "`pods "a"` is forbidden: …".
+    /// A request is forbidden. `cause` completes the sentence "`pods "a"` is forbidden: …".
     pub(crate) fn forbidden(resource: &Resource, name: &str, why: &str) -> Self {
         let quoted = match name {
             "" => String::new(),
@@ -227,15 +227,15 @@ impl Status {
         Self::plain(404, "NotFound", message).detailed(json!({}))
     }
 
-    /// The media type in `accept` is not supported. kube-apiserver's router checks this before anything else, and does
-    /// not know parameters of media types.
+    /// No media type in `Accept` is supported. kube-apiserver's router checks this first, and ignores media type
+    /// parameters.
     pub(crate) fn no_such_representation() -> Self {
         let message =
             "406: Not Acceptable\n\nAvailable representations: application/json, application/yaml";
         Self::plain(406, "NotAcceptable", message).detailed(json!({}))
     }
 
-    /// The type of the patch is not supported.
+    /// The patch type is not supported.
     pub(crate) fn no_such_patch() -> Self {
         let message = "415: Unsupported Media Type";
         Self::plain(415, "UnsupportedMediaType", message).detailed(json!({}))
@@ -258,7 +258,7 @@ impl Status {
         Self::plain(413, "RequestEntityTooLarge", message)
     }
 
-    /// A resourceVersion, the start of a watch or an exact list is too old for the history.
+    /// The resourceVersion of a watch, or of an exact or continued list, is older than the retained history.
     pub(crate) fn expired(message: impl Into<String>) -> Self {
         Self::plain(410, "Expired", message)
     }
@@ -284,7 +284,7 @@ impl Status {
         }
     }
 
-    /// An error that was configured as a fault. Any code other than 500 and 503 is a timeout.
+    /// An injected server error. Any code other than 500 and 503 becomes a 504 timeout.
     pub(crate) fn injected(code: u16) -> Self {
         let why = "injected by the simulator's faults";
         match code {
@@ -327,14 +327,14 @@ impl Status {
     }
 }
 
-/// The answer to a completed deletion.
+/// The response to a completed deletion.
 pub(crate) fn deleted(resource: &Resource, name: &str, uid: &str) -> Value {
     let mut details = object_details(name, &resource.group, &resource.plural);
     details["uid"] = json!(uid);
     json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "details": details})
 }
 
-/// A resource in messages, such as `pods` or `deployments.apps`.
+/// The group-qualified name used in messages, such as `pods` or `deployments.apps`.
 pub(crate) fn qualified(what: &str, group: &str) -> String {
     match group {
         "" => what.to_owned(),

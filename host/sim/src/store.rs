@@ -1,4 +1,4 @@
-//! All objects with their history, and the common counter for revisions.
+//! The object store: all objects with their history, and the global revision counter.
 //!
 //! A [`Collection`] holds the objects of one resource and has its own lock. Writers take the next resourceVersion from
 //! the [`Store`]'s counter while they hold that lock. So revisions within a collection always increase, and a reader
@@ -40,18 +40,18 @@ pub(crate) struct Changed {
     pub(crate) resource: Arc<Resource>,
     pub(crate) object: Arc<Object>,
     pub(crate) kind: EventKind,
-    /// Objects that belonged to a deleted object.
+    /// The objects that a deleted object owned.
     pub(crate) dependents: Vec<Dependent>,
 }
 
 /// The complete state of the server.
 #[derive(Debug)]
 pub(crate) struct Store {
-    /// The release of Kubernetes that the server and its nodes report.
+    /// The Kubernetes version that the server and its nodes report.
     pub(crate) version: Version,
     revision: AtomicU64,
     registry: RwLock<Arc<Registry>>,
-    /// Number of changes that each collection keeps, for watches and continued lists.
+    /// Number of changes that each collection retains, for watches and paginated lists.
     history_events: usize,
     dependents: Mutex<Dependents>,
     /// Receives changes of the kinds in [`Kind`], and deletions of owners.
@@ -92,12 +92,12 @@ impl Store {
         self.registry.read().find(group, version, plural)
     }
 
-    /// Sends all changes that controllers may have to react to.
+    /// Subscribes to all changes that controllers may have to react to.
     pub(crate) fn follow(&self, sender: mpsc::UnboundedSender<Changed>) {
         *self.follower.lock() = Some(sender);
     }
 
-    /// Deletes the history. Older watches and continued lists then get 410.
+    /// Deletes the history. Older watches and continue tokens then get 410.
     pub(crate) fn compact(&self) {
         for resource in self.registry().resources() {
             resource.collection.compact();
@@ -119,8 +119,8 @@ impl Store {
         Ok(object)
     }
 
-    /// Changes an object with a function of its current state. The function is called again if another writer was
-    /// faster.
+    /// Updates an object with a function of its current state. The function is called again after a conflict with a
+    /// concurrent writer.
     pub(crate) fn update<E>(
         &self,
         resource: &Arc<Resource>,
@@ -165,7 +165,7 @@ impl Store {
         self.dependents.lock().of(uid)
     }
 
-    /// Removes the link between an object and those that it owns, so that they are kept when it is deleted.
+    /// Orphans the dependents of an object, so that they are not deleted with it.
     pub(crate) fn orphan(&self, uid: &str) {
         let _ = self.dependents.lock().take(uid);
     }

@@ -30,7 +30,8 @@ impl Column {
     }
 }
 
-/// Creates a table of objects. If `columns` is false, it has no column definitions, as in later events of a watch.
+/// Renders objects as a table. If `with_definitions` is false, the column definitions are omitted, as in all but the
+/// first event of a watch.
 pub(crate) fn render<'a>(
     resource: &Resource,
     objects: impl Iterator<Item = &'a Object>,

@@ -1,4 +1,4 @@
-//! Times as the API writes them: UTC with whole seconds.
+//! Timestamps in the API's format: RFC 3339 in UTC, with whole seconds.
 
 use jiff::Timestamp;
 

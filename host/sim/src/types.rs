@@ -1,9 +1,9 @@
 //! The Go types into which the real server decodes objects. They determine which values it rejects, and how protobuf is
 //! decoded.
 //!
-//! `types/kubernetes.txt` has one line per type: `= TYPE` for another name of a type, `itself` for a type with its own
-//! decoder, otherwise its fields, each with type, number in protobuf messages, and name in JSON.
-//! `tests/control-plane/go/types` prints that file.
+//! `types/kubernetes.txt` has one line per type: `= TYPE` for an alias, `itself` for a type with a custom decoder, and
+//! otherwise its fields, each with its type, protobuf field number and JSON name. `tests/control-plane/go/types`
+//! generates that file.
 
 mod misfit;
 
@@ -58,7 +58,7 @@ pub(crate) enum Shape {
 pub(crate) struct Field {
     /// Name in JSON. Empty for an embedded struct, whose fields are listed again separately for JSON.
     pub(crate) name: &'static str,
-    /// Number in protobuf messages; 0 if it has none.
+    /// Protobuf field number; 0 if the field has none.
     pub(crate) number: u64,
     pub(crate) of: GoType,
     /// True for a pointer, which can distinguish zero from a missing value.

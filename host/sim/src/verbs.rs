@@ -1,4 +1,4 @@
-//! The verbs of the API: how each changes the store, and what it answers.
+//! The API verbs: how each verb changes the store, and its response.
 
 mod create;
 mod delete;
@@ -98,7 +98,7 @@ fn check_params(verb: &str, call: &Call<'_>) -> Result<(), Status> {
     }
 }
 
-/// The answer to requests for which `system:anonymous` has no permission.
+/// The 403 status for a request that `system:anonymous` has no permission for.
 pub(crate) fn forbidden_anonymous(
     verb: &str,
     resource: &Resource,
@@ -119,7 +119,7 @@ pub(crate) fn forbidden_anonymous(
     Status::forbidden(resource, asked.name.as_deref().unwrap_or_default(), &why)
 }
 
-/// Answers with an object, in the format that the client asked for.
+/// Responds with an object, in the negotiated format.
 fn answer_object(code: StatusCode, call: &Call<'_>, object: &Object) -> Answer {
     let accept = &call.accept;
     match accept.shape {
@@ -143,13 +143,13 @@ fn partial(object: &Object) -> Value {
     json!({"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": object.value["metadata"]})
 }
 
-/// Answers with an object that was not stored because of a dry run, in the format that the client asked for.
+/// Responds with an object that was not stored because of a dry run, in the negotiated format.
 fn answer_unstored(code: StatusCode, call: &Call<'_>, value: Value, revision: u64) -> Answer {
     let object = Object::unstored(&call.resource, revision, value);
     answer_object(code, call, &object)
 }
 
-/// Parses the body by its content type. Without one it must be JSON.
+/// Parses the body according to its content type. Without a content type, the body must be JSON.
 fn decode(call: &Call<'_>, body: &Bytes) -> Result<Value, Status> {
     match media_type(call).as_str() {
         "" | "*/*" | JSON => decode_as(call, body, parse_json),

@@ -1,15 +1,15 @@
-//! The version of Kubernetes that the simulator imitates.
+//! The Kubernetes version that the simulator emulates.
 
 use std::{fmt, str::FromStr};
 
-/// A release of Kubernetes, parsed from `1.36`, `1.36.3` or `v1.36.3`.
+/// A Kubernetes version, parsed from `1.36`, `1.36.3` or `v1.36.3`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Version {
     pub(crate) minor: u32,
     patch: u32,
 }
 
-/// The first release that knows `sendInitialEvents`.
+/// The first minor version that supports `sendInitialEvents`.
 const OLDEST_MINOR: u32 = 27;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -29,7 +29,7 @@ impl Version {
 }
 
 impl Default for Version {
-    /// The release with which the conformance tests compare the simulator.
+    /// The version that the conformance tests compare the simulator with.
     fn default() -> Self {
         Self {
             minor: 36,

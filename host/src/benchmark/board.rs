@@ -1,4 +1,4 @@
-//! Progress of a benchmark on stderr: the step that the plugin names, and how far its tracked objects are.
+//! Shows the progress of a benchmark on stderr: the plugin's current step and the state of its trackers.
 
 use std::{
     sync::{
@@ -15,14 +15,12 @@ use parking_lot::Mutex;
 use super::tracking::NamedTracker;
 use crate::{output::live::Bar, terminal};
 
-/// Between two drawings on a terminal.
+/// Interval between redraws on a terminal.
 const REDRAW: Duration = Duration::from_millis(200);
-/// Between two lines elsewhere. Lines come only with news.
+/// Interval between progress lines if stderr is not a terminal. Unchanged lines are not printed again.
 const LINE: Duration = Duration::from_secs(5);
 
-/// Most trackers that are shown.
 const MOST_TRACKERS: usize = 8;
-/// Longest text of a step.
 const STEP_BYTES: usize = 200;
 
 pub(crate) struct Board {
@@ -35,10 +33,10 @@ struct Now {
     step: String,
     done: u64,
     total: u64,
-    /// Bulks under way: their names, and the numbers of their unfinished actions.
+    /// The running bulk operations, each with its name and its number of unfinished actions.
     changing: Vec<(String, Weak<AtomicU64>)>,
     followed: Vec<Arc<NamedTracker>>,
-    /// Lines printed last, which are not repeated.
+    /// The lines that were printed last, to avoid repeating them.
     shown: Vec<String>,
     /// Messages to print above the bars.
     messages: Vec<String>,
@@ -57,7 +55,8 @@ impl Board {
         (now.step, now.done, now.total) = (one_line(text, STEP_BYTES), done, total);
     }
 
-    /// A step counts what the plugin has handed to the bulk of that name; `unfinished` actions are taken off again.
+    /// Registers a bulk operation. A step counts the actions that the plugin has submitted to the bulk of the same
+    /// name, so the `unfinished` actions are subtracted for display.
     pub(crate) fn changes(&self, name: &str, unfinished: Weak<AtomicU64>) {
         let mut now = self.now.lock();
         now.changing
@@ -76,7 +75,7 @@ impl Board {
             .retain(|known| !Arc::ptr_eq(known, tracker));
     }
 
-    /// Why pods find no node, if a tracker follows such pods.
+    /// Returns why pods are unschedulable, if any tracker has such pods.
     pub(super) fn without_node(&self) -> Option<String> {
         let now = self.now.lock();
         now.followed.iter().find_map(|one| one.without_node())
@@ -94,7 +93,7 @@ impl Board {
         }
     }
 
-    /// Never returns; the display ends when the future is dropped.
+    /// Displays the progress until the future is dropped. Never returns.
     pub(crate) async fn show(&self) {
         if self.on_terminal {
             self.show_bars().await;
@@ -160,7 +159,7 @@ impl Now {
     }
 }
 
-/// The bar of the step, and a line below it for each tracker. Cleared when dropped.
+/// The step's progress bar, with one line below it for each tracker. Cleared when dropped.
 struct Bars {
     all: MultiProgress,
     step: Bar,
@@ -179,7 +178,7 @@ impl Bars {
 
     fn draw(&self, now: &mut Now) {
         for message in now.messages.drain(..) {
-            // Writing to a closed terminal changes nothing.
+            // Ignore errors: the terminal may be closed.
             self.all.println(terminal::message(&message)).ok();
         }
         self.step.set_total(now.total);

@@ -1,4 +1,4 @@
-//! Deletes what a benchmark created.
+//! Deletes the objects that a benchmark created.
 
 use kperf_cluster::{
     RunId,
@@ -10,10 +10,11 @@ use super::host::Host;
 use crate::{output::live::Live, process::waiter::Waiter};
 
 impl Host {
-    /// True if something is left that should not be.
+    /// Deletes the run's objects and node pools. Returns whether there are unintended leftovers.
     pub(super) fn clean_up(&self, waiter: &Waiter, live: &Live) -> bool {
         let objects_left = self.delete_objects(waiter, live);
-        // Nodes go last: a pod is gone only once the controller that plays its node has confirmed that.
+        // Delete the nodes last: a pod is only removed once the controller that simulates its node has confirmed the
+        // deletion.
         waiter.wait(self.delete_pools(live)) || objects_left
     }
 

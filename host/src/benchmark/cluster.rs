@@ -1,4 +1,4 @@
-//! `kperf:benchmark/cluster`: namespaces and objects, one by one and in bulks; webhooks; calls.
+//! `kperf:benchmark/cluster`: namespaces, single and bulk object operations, webhooks and background calls.
 
 mod bulk;
 pub(super) mod call;
@@ -126,7 +126,7 @@ impl ClusterHost for Host {
     }
 
     async fn delete_all(&self, of: Kind, within: Scope) -> Result<(), Failure> {
-        // It deletes only objects of the run, so only the permission matters for the preview.
+        // Only objects of the run are deleted, so the preview needs only the permission.
         self.declare_access(&[Verb::DeleteCollection], &of, &within.namespace);
         self.may_change()?;
         let (version, kind) = (&of.api_version, &of.kind);

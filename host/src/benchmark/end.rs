@@ -1,4 +1,4 @@
-//! How the plugin's part of a run ends, and what the report says of that end.
+//! Runs the benchmark plugin and reports how it ended.
 
 use std::{
     sync::Arc,
@@ -16,7 +16,7 @@ use kperf_runtime::{
 use super::host::Host;
 use crate::{load::access, run::Run};
 
-/// How long a plugin may take to return once the run is stopped.
+/// How long a plugin may take to return after the run is stopped.
 const GRACE: Duration = Duration::from_secs(5);
 
 pub(super) enum End {
@@ -26,7 +26,7 @@ pub(super) enum End {
     Interrupted,
 }
 
-/// Runs the plugin until it returns or has to end, and then ends the programs that it started.
+/// Runs the plugin until it returns, times out or is interrupted, then terminates the programs that it started.
 pub(super) async fn play(host: &Arc<Host>, run: &Run, stop: &Stop) -> End {
     let benchmark = &host.benchmark;
     let plugin = benchmark.plugin.run_benchmark(
@@ -77,13 +77,13 @@ async fn until_its_end(
         },
         () = stop.stopped() => End::Interrupted,
         timeout = limit => {
-            // Requests in flight are waited for and reported, as after a signal.
+            // As after a signal, in-flight requests are awaited and reported.
             stop.stop();
             End::TimedOut(timeout)
         }
     };
     tokio::select! {
-        // The verdict of a stopped plugin only says that the run was stopped.
+        // Ignore the plugin's result, which would only report that the run was stopped.
         _ = &mut plugin => {}
         () = stop.aborted() => {}
         () = tokio::time::sleep(GRACE) => {}
@@ -96,13 +96,13 @@ impl End {
         matches!(self, Self::Verdict(verdict) if verdict.passed)
     }
 
-    /// True if the plugin refused its configuration, so that nothing was run.
+    /// Returns whether the plugin rejected its configuration, in which case nothing was run.
     pub(super) fn is_bad_config(&self) -> bool {
         matches!(self, Self::Failed(error)
             if error.details().plugin_code.as_deref() == Some("invalid-config"))
     }
 
-    /// Adds a finding about the end to the report.
+    /// Adds a finding for this outcome to the report.
     pub(super) fn report(&self, host: &Host) -> Ended {
         let failed = |code: &str, message: String| {
             Ended::Failed(SourceError {

@@ -1,5 +1,5 @@
-//! Answers a benchmark's calls, from the first one to the clean-up. Each interface of the calls has a file beside
-//! this one.
+//! The host state behind a benchmark plugin's calls, from the first call until the cleanup. Sibling modules implement
+//! the individual interfaces.
 
 use std::{
     sync::{
@@ -49,12 +49,12 @@ pub(super) struct Host {
     pub(super) reported: Arc<Reported>,
     pub(super) board: Arc<Board>,
     pub(super) target: Target,
-    /// True if the target is a simulator that was started for this run.
+    /// Whether the target is a simulator that was started for this run.
     pub(super) targets_simulator: bool,
-    /// Times that the plugin sees count from here.
+    /// The origin of the timestamps that the plugin sees.
     pub(super) epoch: Instant,
     pub(super) server_version: Option<(String, String)>,
-    /// True once the benchmark has changed something or sent a load.
+    /// Set once the benchmark has modified the cluster or sent a load.
     pub(super) has_begun: AtomicBool,
     pub(super) webhooks: Webhooks,
     /// Empty unless this is a dry run.
@@ -68,7 +68,7 @@ pub(super) struct Host {
     pub(super) prometheus: Option<Client>,
 }
 
-// For functions that this host lacks.
+// Provides the defaults for functions that this host does not implement.
 impl Refuse for Host {}
 
 impl Host {
@@ -102,7 +102,7 @@ impl Host {
             .or_exit(Exit::Failure)?;
         let servers = Servers::new(target.clone(), stop.clone(), Arc::clone(&reported));
         let probes = Probes::new(cluster.client().clone());
-        // Without grants, as `guarded_by` sets the gate.
+        // Pass no grants here: `with_access` sets the gate.
         let session = Session::new(cluster, id, Vec::new(), epoch, stop.clone())
             .with_limits(RetryLimits::for_benchmarks());
         Ok(Self {
@@ -138,7 +138,7 @@ impl Host {
         Ok(())
     }
 
-    /// Does the work of a call, unless the run is stopped first.
+    /// Awaits `work`, unless the run is stopped first.
     pub(super) async fn unless_stopped<T>(
         &self,
         work: impl Future<Output = Result<T, Failure>>,

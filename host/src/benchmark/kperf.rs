@@ -1,7 +1,7 @@
 //! The document that kperf's `bench` prints: `{description, loadSpec, result, info}`.
 //!
-//! The exporter `kperf_json` writes `result`, so that only one place knows kperf's numbers. `result` covers loads alone, not
-//! the changes that a benchmark makes in the cluster meanwhile.
+//! The `kperf_json` exporter writes `result`, so that kperf's metrics are computed in one place. `result` covers only
+//! the loads, not the changes that the benchmark makes to the cluster meanwhile.
 
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc};
 
@@ -17,21 +17,21 @@ use serde_json::{Map, Value, json};
 use super::reported::{RunInfo, fact_name};
 use crate::output::sink::{Destination, ExporterSink};
 
-/// How kperf's result is written, beside the other outputs.
+/// Settings for writing a result in kperf's format, in addition to the other outputs.
 pub struct KperfResult {
     /// The exporter `kperf_json`.
     pub exporter: Arc<Plugin>,
     pub destination: Destination,
-    /// Labels of nodes on which runners may run; only shown.
+    /// Labels of the nodes on which runners may run. Only copied into the document.
     pub node_affinity: BTreeMap<String, Vec<String>>,
-    /// True if the other outputs get every exchange too.
+    /// Whether the other outputs also receive the raw exchanges.
     pub raw_data: bool,
 }
 
-/// The host's own fact in `info`.
+/// The key in `info` that the host reserves for itself.
 const APISERVER: &str = "apiserver";
 
-/// Cores of each instance of the API server, by address; none if no instance shows them.
+/// CPU cores of each API server instance, by address. `None` if no instance reports them.
 pub(super) type Cores = Option<BTreeMap<String, u32>>;
 
 pub(super) async fn cores(scraper: &Scraper) -> Cores {
@@ -51,7 +51,7 @@ pub(super) async fn cores(scraper: &Scraper) -> Cores {
 }
 
 impl KperfResult {
-    /// `loads` is the report of the load phases alone.
+    /// Writes the document. `load_report` contains only the load phases.
     pub(super) async fn write(
         &self,
         loads: report::Report,
@@ -75,7 +75,7 @@ impl KperfResult {
             .map_err(|failure| anyhow!("{}: {}", self.destination, failure.message))
     }
 
-    /// kperf's report of a runner group, as text.
+    /// Renders the report in kperf's format for a runner group.
     async fn result(&self, loads: report::Report) -> anyhow::Result<String> {
         let config = self
             .exporter
@@ -98,7 +98,7 @@ impl KperfResult {
         String::from_utf8(bytes).context("the exporter wrote no text")
     }
 
-    /// The load as a runner group; several loads are a list, and no load is null.
+    /// Describes the load as a runner group spec: a list for several loads, and null for none.
     fn load_spec(&self, told: &RunInfo) -> Value {
         let mut specs: Vec<Value> = told
             .loads
@@ -121,7 +121,7 @@ impl KperfResult {
     }
 }
 
-/// Older versions of kperf had one `spec`, and pipelines still read it.
+/// Adds the single `spec` field of older kperf versions, which pipelines still read.
 fn with_spec(profile: &Value) -> Value {
     let mut profile = profile.clone();
     let only = match profile.get("specs").and_then(Value::as_array) {
@@ -160,7 +160,7 @@ fn info(told: &RunInfo, (before, after): (&Cores, &Cores)) -> Value {
     Value::Object(info)
 }
 
-/// With kperf's order of keys, and its indentation.
+/// Renders the document with kperf's key order and indentation.
 fn document(description: &str, load_spec: &Value, result: &str, info: &Value) -> String {
     let indented = |text: &str| text.trim_end().replace('\n', "\n  ");
     let parts = [
@@ -176,7 +176,7 @@ fn document(description: &str, load_spec: &Value, result: &str, info: &Value) ->
     format!("{{\n{}\n}}\n", lines.join(",\n"))
 }
 
-/// Holds the file that was finished last.
+/// Holds the most recently finished file.
 #[derive(Default)]
 struct MemorySink(Arc<Mutex<Vec<u8>>>);
 

@@ -1,5 +1,5 @@
-//! `kperf:benchmark/load`: loads that run while the benchmark goes on. The engine of this process sends them from a thread,
-//! or a runner group does.
+//! `kperf:benchmark/load`: background loads that run while the benchmark continues. A load is sent either by a thread
+//! of this process or by a runner group.
 
 mod groups;
 mod handle;
@@ -51,24 +51,24 @@ use crate::{
     run::Run,
 };
 
-/// The report holds every profile.
+/// Limited because the report stores every profile.
 const MAX_PROFILE_BYTES: usize = 1 << 20;
 
 pub(super) struct Loads {
     engine: Engine,
     plugins: Arc<Mutex<Plugins>>,
     limits: LoadLimits,
-    /// Loads started so far.
+    /// The number of loads started so far.
     count: AtomicU32,
     threads: Mutex<Vec<(Stop, JoinHandle<()>)>>,
     groups: Mutex<Vec<(Stop, tokio::task::JoinHandle<Removed>)>>,
 }
 
-/// How this process sends loads.
+/// The engine settings for loads that this process sends.
 #[derive(Clone)]
 struct Engine {
     target: Target,
-    /// Where the target comes from, for messages.
+    /// Describes the origin of the target, for messages.
     description: String,
     in_process_server: bool,
     config: EngineConfig,
@@ -76,12 +76,12 @@ struct Engine {
     feed: Feed,
 }
 
-/// A load that the plugin wants.
+/// A load that the plugin has requested.
 struct Wanted {
     name: String,
     /// The profile as the plugin wrote it.
     text: String,
-    /// Paths in the profile are relative to this folder.
+    /// Paths in the profile are relative to this directory.
     place: PathBuf,
     profile: Profile,
     resolved: Resolved,
@@ -98,7 +98,7 @@ impl LoadHost for Host {
             .runners
             .as_ref()
             .map_or_else(|| Senders::in_process(&specs, &config), Senders::in_group);
-        // Limits of its own, so that neither running loads count nor this one.
+        // Use fresh limits, so that running loads are not counted and this load reserves nothing.
         LoadLimits::default().take(&wanted.name, wanted.runners, senders)?;
         self.declare_load(wanted.name, specs);
         Ok(())
@@ -149,7 +149,7 @@ impl Host {
         })
     }
 
-    /// Returns once the first phase has begun.
+    /// Starts a load on a thread of this process. Returns once its first phase has started.
     async fn start_thread(&self, wanted: &Wanted) -> Result<Box<dyn LoadHandle>, Failure> {
         let loads = &self.loads;
         let (specs, config) = loads.prepare(wanted)?;
@@ -175,7 +175,7 @@ impl Host {
         let thread = std::thread::Builder::new()
             .name("load".to_owned())
             .spawn(move || {
-                // The caller may be gone.
+                // The receiver may have been dropped.
                 done.send(load.run(begun)).ok();
                 drop(taken);
             })
@@ -184,15 +184,15 @@ impl Host {
         Running::begun(stop, has_begun, outcome, &self.session, Stop::abort).await
     }
 
-    /// Stops loads that still run, waits for them, and removes their runners. True if something of a runner group is left
-    /// that should not be.
+    /// Stops the loads that are still running, waits for them, and deletes their runners. Returns whether a runner
+    /// group has unintended leftovers.
     pub(super) fn finish_loads(&self, waiter: &Waiter, live: &Live) -> bool {
         let threads = std::mem::take(&mut *self.loads.threads.lock());
         for (stop, _) in &threads {
             stop.abort();
         }
         for (_, thread) in threads {
-            // A panic of the thread has been printed; the phase is lost.
+            // If the thread panicked, the panic was already printed and its phase is lost.
             thread.join().ok();
         }
         let placement = self.benchmark.runners.as_ref();
@@ -219,7 +219,8 @@ impl Loads {
         }
     }
 
-    /// The number of the next load of the run, and its seed: no load may repeat the names that another has made.
+    /// Returns the index and seed of the run's next load. Each load has its own seed, so that it does not repeat the
+    /// object names of another load.
     fn next_seed(&self) -> (u32, u64) {
         let number = self.count.fetch_add(1, Ordering::Relaxed);
         let seed = self.engine.seed.wrapping_add(number.into());
@@ -251,7 +252,7 @@ fn wrong(load: &str, why: impl std::fmt::Display) -> Failure {
     )
 }
 
-/// Reads the profile of a load as if it were a file in `place`.
+/// Parses a load's profile as if it were a file in `base_path`.
 fn read(name: &str, text: &str, place: &Path) -> Result<(Profile, Resolved), Failure> {
     if text.len() > MAX_PROFILE_BYTES {
         let mib = MAX_PROFILE_BYTES >> 20;
@@ -282,7 +283,7 @@ fn phase_name(load: &str, spec: Option<&str>, number: usize, several: bool) -> S
     }
 }
 
-/// This process alone does what so many runners would do together.
+/// Scales a phase so that this process alone sends the combined load of `runners` runners.
 fn multiply(plan: &mut PhasePlan, runners: u32) {
     plan.pace = Pace::new(plan.pace.rate_per_sec() * f64::from(runners));
     plan.total = plan.total.map(|total| total.saturating_mul(runners.into()));
@@ -368,7 +369,7 @@ impl PhaseListener for Intervals {
     fn end(&mut self) {}
 }
 
-/// An interval as the plugin sees it.
+/// Converts an interval to the record that the plugin sees.
 fn second(interval: &Interval, epoch: Instant) -> Second {
     let mut response_time = TimeHistogram::default();
     let (mut succeeded, mut failed) = (0, 0);

@@ -1,8 +1,8 @@
-//! `kperf:benchmark/nodes`: virtual nodes, for a plugin that may create nodes. They are deleted with the run.
+//! `kperf:benchmark/nodes`: virtual nodes for a plugin that may create nodes. They are deleted when the run ends.
 //!
-//! A pool reaches outside of the run's namespaces: nodes belong to the cluster, and the controller that plays them has an
-//! account of its own. So the plugin says only how many nodes it needs and of what shape; the host decides about names,
-//! images and rights.
+//! A node pool extends beyond the run's namespaces: nodes are cluster-scoped, and the controller that simulates them
+//! has its own service account. The plugin therefore specifies only the number and size of the nodes; the host chooses
+//! names, images and permissions.
 
 pub mod eks;
 
@@ -24,15 +24,15 @@ use parking_lot::Mutex;
 use super::host::{Host, interrupted, of_api};
 use crate::output::live::Live;
 
-/// The user's settings of node pools, which the plugin does not know.
+/// The user's settings for node pools. The plugin does not see them.
 #[derive(Clone, Debug)]
 pub struct PoolPlacement {
-    /// Labels of the real nodes on which kwok may run, which plays the virtual ones.
+    /// Labels of the real nodes that may run kwok, which simulates the virtual nodes.
     pub affinity: BTreeMap<String, Vec<String>>,
     pub kwok_image: String,
-    /// Longest time until the nodes of a pool are ready.
+    /// How long to wait for a pool's nodes to become ready.
     pub timeout: Duration,
-    /// True if nodes get the provider ID of a real one.
+    /// Whether virtual nodes get the provider ID of a real node.
     pub eks: bool,
 }
 
@@ -101,10 +101,11 @@ impl NodesHost for Host {
             ..PoolOptions::default()
         };
         let (run, stop) = (self.session.run(), self.session.stop());
-        // `add` would complete a pool of the same name and shape, which may be another user's, and the clean-up would delete it.
+        // Claim the name first. `add` would adopt an existing pool of the same name and size, which may belong to
+        // another user, and the cleanup would delete it.
         let claimed = nodepool::claim(cluster, &spec, run, &options, stop).await;
         claimed.map_err(of_pool)?;
-        // Before the pool is complete: nodes of a failed attempt are deleted as well.
+        // Record the pool before it is complete, so that the nodes of a failed attempt are deleted too.
         self.pools.0.lock().push(spec.name.clone());
         let show = |event: &PoolEvent| self.show(&spec.name, event);
         let added = nodepool::add(cluster, &spec, &options, stop, &show).await;
@@ -129,7 +130,7 @@ impl NodesHost for Host {
 }
 
 impl Host {
-    /// Deletes the pools of the run. True if one is left that should not be.
+    /// Deletes the run's node pools. Returns whether there are unintended leftovers.
     pub(super) async fn delete_pools(&self, live: &Live) -> bool {
         let added = std::mem::take(&mut *self.pools.0.lock());
         let mut left = false;
@@ -148,7 +149,7 @@ impl Host {
                 timeout: self.benchmark.cleanup_timeout,
                 ..PoolOptions::default()
             };
-            // The clean-up must also work after the run was stopped.
+            // Use a new stop signal: the cleanup must also work after the run was stopped.
             let stop = Stop::new();
             let cluster = self.session.cluster();
             match nodepool::delete(cluster, &name, &options, &stop, &|_: &PoolEvent| {}).await {

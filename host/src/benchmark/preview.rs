@@ -41,15 +41,15 @@ use crate::{
     run::{Run, job::Job},
 };
 
-/// For the plugin's part of a preview that the user did not ask for.
+/// Timeout for the plugin's dry run when the user did not request the preview.
 const REHEARSAL_TIMEOUT: Duration = Duration::from_secs(60);
 const MAX_LOADS: usize = 32;
-/// Code of the finding with which a plugin says that it could not declare all of its changes.
+/// The finding code with which a plugin reports that it could not declare all of its changes.
 pub(super) const INCOMPLETE: &str = "preview-incomplete";
 /// Bounds the memory that such findings use.
 const MAX_FAILURES: usize = 20;
 
-/// What a plugin has declared in a dry run.
+/// The changes and loads that a plugin has declared in a dry run.
 #[derive(Default)]
 pub(super) struct Declared {
     pub(super) intents: Intents,
@@ -57,7 +57,7 @@ pub(super) struct Declared {
 }
 
 impl Host {
-    /// As [`Host::may_change`], and records the change in a dry run.
+    /// Like [`Host::check_can_modify`], but also records the operation in a dry run.
     pub(super) fn may_perform(&self, operation: impl FnOnce() -> Operation) -> Result<(), Failure> {
         if self.benchmark.dry_run {
             self.declared.lock().intents.add_operation(&operation());
@@ -99,7 +99,7 @@ impl Host {
     }
 }
 
-/// Resolves the target of the run. Before a real run this counts down if that is required.
+/// Resolves the target of the run. Before a real run, also shows the countdown if it is required.
 pub(super) fn prepare(
     job: &mut Job,
     benchmark: &Benchmark,
@@ -125,14 +125,14 @@ pub(super) fn prepare(
 /// The part of a dry run that concerns the cluster.
 pub(super) struct DryRun {
     cluster: Option<RunTarget>,
-    /// The declarations for `cluster`, if the dry run itself has another target.
+    /// The declarations for `cluster`, if the dry run itself uses a different target.
     rehearsed: Option<Declared>,
     grants: Vec<Grant>,
 }
 
 impl DryRun {
-    /// The result of a dry run must not depend on a context that the user did not name. So the dry run uses the
-    /// simulator then, and a rehearsal asks the context.
+    /// The result of a dry run must not depend on a context that the user did not select explicitly. In that case the
+    /// dry run uses the simulator, and a separate silent dry run queries the context.
     fn prepare(
         job: &mut Job,
         benchmark: &Benchmark,
@@ -206,7 +206,7 @@ fn add_grants(intents: &mut Intents, grants: &[Grant]) {
     intents.add_caveat(caveat);
 }
 
-/// A silent dry run in a separate instance of the plugin, with a run id of its own and without outputs.
+/// Runs a silent dry run in a separate plugin instance, with its own run ID and no outputs.
 fn rehearse(
     job: &Job,
     benchmark: &Benchmark,

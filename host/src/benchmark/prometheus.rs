@@ -1,4 +1,4 @@
-//! `kperf:benchmark/prometheus`: the Prometheus that the user named.
+//! `kperf:benchmark/prometheus`: queries the Prometheus server that the user specified.
 
 use std::time::SystemTime;
 
@@ -12,7 +12,7 @@ use kperf_runtime::{
 use super::host::Host;
 use crate::servers::prometheus::{ClientError, Window};
 
-/// Most samples of one answer.
+/// Maximum number of samples in one query result.
 const MAX_SAMPLES: usize = 100_000;
 
 fn of_client(error: ClientError) -> Failure {

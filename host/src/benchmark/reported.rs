@@ -1,4 +1,5 @@
-//! The results that a benchmark reports while it runs. They are kept here, so that a benchmark that fails later loses none.
+//! Records the results that a benchmark reports while it runs. The host stores them, so none are lost if the benchmark
+//! fails later.
 
 mod judge;
 
@@ -11,23 +12,23 @@ use kperf_runtime::benchmark::Second;
 use parking_lot::Mutex;
 use serde_json::Value;
 
-/// Most metrics, distributions, findings and phases each.
+/// Applies separately to metrics, distributions, findings and phases.
 const MOST: usize = 10_000;
-/// Longer texts are cut.
+/// Longer texts are truncated.
 const TEXT_BYTES: usize = 16 << 10;
-/// Longer names and labels are cut.
+/// Longer names and labels are truncated.
 const WORD_BYTES: usize = 256;
-/// Of one entry.
+/// Per entry.
 const MOST_LABELS: usize = 32;
-/// In all distributions together.
+/// Across all distributions.
 const MOST_VALUES: usize = 20_000_000;
-/// In all object tables together.
+/// Across all object tables.
 const MOST_ROWS: usize = 1_000_000;
 const DOCUMENT_BYTES: usize = 4 << 20;
 /// Below the 1000 files that an exporter may write.
 const MOST_DOCUMENTS: usize = 900;
 const ALL_DOCUMENTS_BYTES: usize = 256 << 20;
-/// Of all loads together.
+/// Maximum number of per-second records, across all loads.
 const MOST_SECONDS: usize = 1_000_000;
 
 fn cut(mut text: String, bytes: usize) -> String {
@@ -47,7 +48,7 @@ pub(crate) struct LoadUse {
 }
 
 impl LoadUse {
-    /// A profile in JSON is kept as an object, one in YAML as text.
+    /// Stores a JSON profile as an object and a YAML profile as text.
     pub(crate) fn new(profile: &str, runners: u32) -> Self {
         Self {
             profile: serde_json::from_str(profile).unwrap_or_else(|_| profile.into()),
@@ -63,26 +64,26 @@ pub(crate) struct RunnersUse {
     /// `cluster` or `local`.
     pub(crate) place: &'static str,
     pub(crate) count: u32,
-    /// Runners with a report.
+    /// The number of runners that delivered a report.
     pub(crate) reported: usize,
-    /// From the first start to the last.
+    /// The time between the first and the last runner's start.
     pub(crate) start_skew_seconds: Option<f64>,
 }
 
-/// What the report says of the run beside measurements.
+/// Information about the run in the report, other than measurements.
 #[derive(Debug, Default)]
 pub(crate) struct RunInfo {
     pub(crate) description: String,
     pub(crate) facts: Vec<(String, Value)>,
-    /// In the order of their starts.
+    /// Ordered by start time.
     pub(crate) loads: Vec<LoadUse>,
-    /// In the order of their ends.
+    /// Ordered by end time.
     pub(crate) runners: Vec<RunnersUse>,
 }
 
 impl RunInfo {
-    /// Adds the facts as texts. Facts of the host are not replaced: a benchmark's fact of the same name is called
-    /// `benchmark/<name>`.
+    /// Appends the facts as strings. The host's facts are not replaced: a benchmark's fact with the same name is
+    /// renamed to `benchmark/<name>`.
     pub(crate) fn add_to(&self, environment: &mut Vec<(String, String)>) {
         let own = environment.len();
         for (name, value) in &self.facts {
@@ -114,10 +115,10 @@ struct Collected {
     told: RunInfo,
     values: usize,
     rows: usize,
-    /// Each with the name of its phase.
+    /// Per-second records, each with the name of its phase.
     seconds: Vec<(Arc<str>, Second)>,
     left_out: u64,
-    /// Name of the loads whose generator is judged; none = all loads.
+    /// The name of the loads whose load generator self-check counts for the result. `None` means all loads.
     concluded_from: Option<String>,
 }
 
@@ -154,8 +155,9 @@ impl Reported {
         }
     }
 
-    /// How many objects have no time in a distribution. The benchmark reports it before, as a metric like `pods_without_times`
-    /// with the same labels, and with the name of the distribution as `transition`.
+    /// Returns the number of objects that have no latency in a distribution. The benchmark reports this number
+    /// beforehand, as a metric such as `pods_without_times` with the same labels and with the distribution's name as
+    /// `transition`.
     pub(crate) fn without_times(&self, distribution: &str, labels: &[(String, String)]) -> u64 {
         let transition = ("transition".to_owned(), distribution.to_owned());
         let labels = cut_labels(labels.iter().cloned().chain([transition]));
@@ -194,7 +196,7 @@ impl Reported {
         }
     }
 
-    /// A document that is too long is left out whole.
+    /// An oversized document is dropped instead of being truncated.
     pub(crate) fn document(
         &self,
         name: String,
@@ -222,7 +224,7 @@ impl Reported {
         }
     }
 
-    /// A finding of the host about the end of the run, for which there is always room.
+    /// Adds a host finding about the end of the run. It is never dropped because of a limit.
     pub(crate) fn conclusion(&self, severity: Severity, code: &str, message: String) {
         let finding = finding(severity, code, message);
         self.0.lock().results.findings.push(finding);
@@ -246,7 +248,7 @@ impl Reported {
         self.0.lock().told.description = cut(text, TEXT_BYTES);
     }
 
-    /// Adds a fact, or replaces the fact of that name. A value that is not JSON is a text.
+    /// Adds a fact, or replaces the fact with the same name. A value that is not valid JSON is stored as a string.
     pub(crate) fn fact(&self, name: String, value: String) {
         let (name, value) = (cut(name, WORD_BYTES), cut(value, TEXT_BYTES));
         let value = serde_json::from_str(&value).unwrap_or(Value::String(value));
@@ -296,7 +298,7 @@ impl Reported {
         self.0.lock().concluded_from = Some(part);
     }
 
-    /// One part of the run: phases of that name, and results with the label `part`.
+    /// Returns one part of the run: the phases with that name, and the results whose `part` label has that value.
     pub(crate) fn part(&self, part: &str) -> (Vec<MeasuredPhase>, Results) {
         let kept = self.0.lock();
         let phases = kept.phases.iter().filter(|one| one.report.name == part);

@@ -1,4 +1,4 @@
-//! Reports the requests of a benchmark that were retried.
+//! Reports how many of a benchmark's requests were retried.
 
 use std::collections::BTreeMap;
 

@@ -88,7 +88,7 @@ impl RunHost for Host {
             return self.declare_incomplete(&message);
         }
         let severity = Severity::parse(&severity).unwrap_or(Severity::Info);
-        // Tell the user in time to stop the run: the summary comes after it.
+        // Print the warning now, so that the user can still stop the run. The summary is only printed afterwards.
         if severity == Severity::Warning && !self.has_begun.load(Relaxed) && !self.benchmark.dry_run
         {
             self.board.warn(&message);

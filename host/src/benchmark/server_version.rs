@@ -1,13 +1,13 @@
-//! The version of the API server, by which results of different clusters are told apart.
+//! Fetches the API server version, which distinguishes the results of different clusters.
 
 use std::time::Duration;
 
 use kperf_cluster::api::Cluster;
 
-/// Some proxies let only requests for objects through, and answer others late or never.
+/// Some proxies forward only resource requests, and respond to other requests late or never.
 const LONGEST_WAIT: Duration = Duration::from_secs(5);
 
-/// A fact for the report: `v1.34.1`. `None` if the server does not tell it.
+/// Returns the version, such as `v1.34.1`, as a fact for the report. `None` if the server does not report it.
 pub(super) async fn fact(cluster: &Cluster) -> Option<(String, String)> {
     let asked = cluster.client().apiserver_version();
     let version = tokio::time::timeout(LONGEST_WAIT, asked).await.ok()?.ok()?;

@@ -1,4 +1,4 @@
-//! `kperf:benchmark/servers`: what API servers say of their own work, and if they are ready.
+//! `kperf:benchmark/servers`: the metrics and the readiness of the API servers.
 
 pub(super) mod probe;
 
@@ -20,7 +20,7 @@ use super::{
 };
 use crate::servers;
 
-/// Each open reading keeps all counters of the servers.
+/// Each open reading holds a copy of all server counters.
 const MAX_READINGS: usize = 16;
 
 #[async_trait]
@@ -39,7 +39,7 @@ impl ServersHost for Host {
     }
 }
 
-/// Room for one of `most` handles, until the permit is dropped.
+/// Acquires a permit for one of `max` handles. Fails if all permits are in use.
 pub(super) fn room(
     free: &Arc<Semaphore>,
     most: usize,
@@ -91,7 +91,7 @@ impl Servers {
     }
 }
 
-/// What the servers do from `before` on.
+/// Measures the servers' activity since the `before` scrape.
 struct Reading {
     servers: Arc<Servers>,
     before: Scrape,

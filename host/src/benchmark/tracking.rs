@@ -30,11 +30,11 @@ use super::{
     reported::Reported,
 };
 
-/// Objects handed over in one call, and looked at under one lock.
+/// The number of objects that one call returns, and that are read under one lock.
 const PAGE: usize = 1000;
-/// How long pods may wait for a node before the user is told why.
+/// How long pods may be unschedulable before the reason is shown to the user.
 const EXPLAIN_AFTER: Duration = Duration::from_secs(10);
-/// Longer timeouts are cut to this, because adding them to an `Instant` could overflow.
+/// Longer timeouts are clamped to this value, because adding them to an `Instant` could overflow.
 const LONGEST_WAIT: Duration = Duration::from_secs(30 * 86_400);
 
 #[async_trait]
@@ -68,7 +68,7 @@ impl TrackingHost for Host {
 }
 
 impl Host {
-    /// A tracker lists and watches outside of the session, so its rights are checked here.
+    /// Resolves the resource and checks the permissions here, because a tracker lists and watches outside the session.
     async fn watchable(&self, options: &TrackerOptions) -> Result<Arc<Resource>, Failure> {
         let (version, kind) = (&options.of.api_version, &options.of.kind);
         let found = self.session.resource(version, kind).await;
@@ -81,7 +81,7 @@ impl Host {
         Ok(resource)
     }
 
-    /// Says once why pods wait for a node, however the benchmark waits for them. Never returns.
+    /// Warns once about unschedulable pods, regardless of how the benchmark waits for them. Never returns.
     pub(super) async fn explain_waits(&self) {
         let mut since = Instant::now();
         loop {
@@ -100,7 +100,8 @@ impl Host {
     }
 }
 
-/// A tracker with the names that the plugin gave it and its milestones. The plugin and the progress display share it.
+/// A tracker with the names that the plugin gave to it and to its milestones. Shared by the plugin and the progress
+/// display.
 pub(super) struct NamedTracker {
     name: String,
     milestones: Vec<String>,
@@ -112,7 +113,7 @@ impl NamedTracker {
         &self.name
     }
 
-    /// Objects seen, and `created 120, scheduled 100, running 80`.
+    /// Returns the number of objects seen, and a summary such as `created 120, scheduled 100, running 80`.
     pub(super) fn progress(&self) -> (u64, String) {
         let counts = self.tracker.counts();
         let reached = self.milestones.iter().zip(&counts.reached);
@@ -138,7 +139,7 @@ impl NamedTracker {
         })
     }
 
-    /// Calls `look` for every object, a page at a time.
+    /// Calls `visit` for every object, one page at a time.
     fn for_each(&self, mut look: impl FnMut(&ObjectRecord)) {
         for first in (0..).step_by(PAGE) {
             let page = self.tracker.objects(first..first + PAGE);
@@ -202,7 +203,7 @@ fn to_failure(error: TrackError) -> Failure {
     failure(code, error.to_string())
 }
 
-/// A tracker that the plugin holds; its progress is shown until the plugin stops or drops it.
+/// A tracker owned by the plugin. Its progress is shown until the plugin stops or drops it.
 struct PluginTracker {
     followed: Arc<NamedTracker>,
     resource: Arc<Resource>,
@@ -212,7 +213,7 @@ struct PluginTracker {
 }
 
 impl PluginTracker {
-    /// When the run sent the request that created an object; none if the run did not create it.
+    /// Returns the timestamps of the request that created an object, or `None` if the run did not create it.
     fn created(&self, object: &ObjectRecord) -> Option<kperf_cluster::Stamp> {
         let stamps = self.session.stamps();
         stamps.get(&self.resource, &object.namespace, &object.name, &object.uid)

@@ -1,6 +1,6 @@
-//! `plugin test`: finds mistakes of a plugin without a run. No requests are sent.
+//! `plugin test`: finds bugs in a plugin without running it against a cluster. No requests are sent.
 //!
-//! Every check calls the plugin as a run does, under the same limits.
+//! Every check calls the plugin in the same way as a run, with the same limits.
 
 mod benchmark;
 mod exporter;
@@ -19,7 +19,7 @@ use serde_json::Value;
 
 use crate::process::waiter::Waiter;
 
-/// The text is the observation of a passed check, the reason of a skipped one, and the mistake that a failed one found.
+/// The result of a check. The text is the observation if it passed, and the reason if it was skipped or failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed(String),
@@ -47,7 +47,7 @@ pub struct Check {
 pub struct Checks(pub Vec<Check>);
 
 impl Checks {
-    /// True if the check passed.
+    /// Runs a check and records its outcome. Returns whether it passed.
     pub fn add<O: Into<Outcome>>(&mut self, name: &'static str, check: impl FnOnce() -> O) -> bool {
         let begin = Instant::now();
         let outcome = check().into();
@@ -69,14 +69,14 @@ impl Checks {
         });
     }
 
-    /// Skipped checks do not count.
+    /// Returns whether no check failed. Skipped checks are ignored.
     #[must_use]
     pub fn passed(&self) -> bool {
         let mut checks = self.0.iter();
         !checks.any(|check| matches!(check.outcome, Outcome::Failed(_)))
     }
 
-    /// For exporters: each check is a phase, and each mistake a finding.
+    /// Builds a report for exporters: each check becomes a phase, and each failure a finding.
     #[must_use]
     pub fn report(&self, plugin: &str, run_id: String, start: SystemTime) -> Report {
         let facts = RunFacts {
@@ -149,7 +149,7 @@ impl Check {
     }
 }
 
-/// Without the user's `config` the plugin's default one is used.
+/// Runs all checks for a plugin. Without a `config`, the plugin's default configuration is used.
 pub fn of_plugin(
     checks: &mut Checks,
     plugin: &Arc<Plugin>,
@@ -186,7 +186,7 @@ pub fn of_plugin(
     }
 }
 
-/// True if a value that `config` has is wrong. A key that it lacks is left to the user.
+/// Returns whether the error concerns a value that is present in `config`. Missing keys are for the user to provide.
 fn is_about(error: &ConfigError, config: &Value) -> bool {
     let mut pointers = error.problems.iter().map(|problem| &problem.pointer);
     pointers.any(|pointer| !pointer.is_empty() && config.pointer(pointer).is_some())
@@ -203,7 +203,7 @@ fn schema(plugin: &Plugin) -> Result<String, String> {
     })
 }
 
-/// A misspelt key must be refused.
+/// Checks that a misspelt key is rejected.
 fn unknown_keys(plugin: &Plugin) -> Result<String, String> {
     const KEY: &str = "noSuchKey";
     let mut config = plugin.default_config();

@@ -1,4 +1,4 @@
-//! Labels that nodes must have, as kperf writes them: `KEY=VALUE[,VALUE]`.
+//! Parses node affinity flags in kperf's syntax: `KEY=VALUE[,VALUE]`.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ pub fn key_value(text: &str) -> Result<(String, String), String> {
     }
 }
 
-/// `KEY=V[,V]`.
+/// Parses `KEY=VALUE[,VALUE]`.
 pub fn key_values(text: &str) -> Result<(String, Vec<String>), String> {
     let wrong = || "write KEY=VALUE[,VALUE]".to_owned();
     let (key, values) = key_value(text).map_err(|_| wrong())?;
@@ -20,7 +20,7 @@ pub fn key_values(text: &str) -> Result<(String, Vec<String>), String> {
     Ok((key, values))
 }
 
-/// Values of a key that is given more than once add up.
+/// Collects the flag values into a map, merging the values of repeated keys.
 pub fn of(given: &[(String, Vec<String>)]) -> BTreeMap<String, Vec<String>> {
     let mut affinity: BTreeMap<String, Vec<String>> = BTreeMap::new();
     for (key, values) in given {

@@ -1,4 +1,4 @@
-//! `kperf-host audit`: limits on what Prometheus saw in a window of time.
+//! `kperf-host audit`: evaluates thresholds on Prometheus queries over a time window.
 
 use std::time::{Duration, SystemTime};
 
@@ -59,7 +59,7 @@ fn judge(facts: &RunFacts, window: &Window, answers: Answers) -> (Report, Circum
     let mut report = measured::report(facts, &[], results);
     let query_thresholds = answers.add_to_report(&mut report);
     run::evaluate_thresholds(&mut report, &[], query_thresholds);
-    // The report takes limits on queries without an answer for missed. The exit code has to say why there was no answer.
+    // In the report, a threshold on a failed query counts as failed. The exit code must reflect why the query failed.
     let circumstances = Circumstances {
         unreachable: is_away.then(|| "Prometheus could not be reached".to_owned()),
         missing: is_incomplete.then(|| "Prometheus did not answer all queries".to_owned()),
@@ -77,18 +77,18 @@ fn judge(facts: &RunFacts, window: &Window, answers: Answers) -> (Report, Circum
 A missed limit, or a limit on a query without values, ends with exit code 3; a query that Prometheus does not
 understand with 2, a Prometheus that is away, or goes away, with 4.")]
 pub struct AuditArgs {
-    /// Start of the window, RFC 3339.
+    /// Start of the time window (RFC 3339).
     #[arg(long, value_name = "TIME", required_unless_present = "last", conflicts_with = "last", value_parser = time)]
     pub start: Option<SystemTime>,
-    /// End of the window, RFC 3339 [default: now].
+    /// End of the time window (RFC 3339) [default: now].
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub end: Option<SystemTime>,
-    /// Length of the window before its end, for example 1h.
+    /// Length of the time window, counted back from --end, for example 1h.
     #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
     pub last: Option<Duration>,
     #[command(flatten)]
     pub prometheus: PrometheusArgs,
-    /// A label of the audit, kept in the report. Repeatable.
+    /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
     #[command(flatten)]
@@ -110,7 +110,7 @@ impl AuditArgs {
     }
 }
 
-/// A moment in RFC 3339.
+/// Parses an RFC 3339 timestamp.
 fn time(text: &str) -> Result<SystemTime, String> {
     text.parse::<jiff::Timestamp>()
         .map(SystemTime::from)

@@ -1,7 +1,9 @@
-//! `kperf-host bench NAME`: kperf's scenarios, or anybody's benchmark, with flags from the plugin's schema.
+//! `kperf-host bench NAME`: runs a kperf scenario or any other benchmark, with flags generated from the plugin's
+//! schema.
 //!
-//! A scenario is a benchmark plugin like any other. What is kperf's here are the flags, the grants that a bundled
-//! scenario gets because its name was typed, and the result: `{description, loadSpec, result, info}`.
+//! A scenario is an ordinary benchmark plugin. This command adds kperf compatibility: the flags, the grants that a
+//! built-in scenario receives when it is selected by name, and the result format
+//! `{description, loadSpec, result, info}`.
 
 mod args;
 mod flags;
@@ -75,7 +77,7 @@ fn scenario(
     let runners = common.runners.placement(&common.target)?;
     let engine = engine(common.seed)?;
     let mut load = engine.settings(None)?;
-    // kperf's result lists each error.
+    // kperf's result format lists every error.
     load.failures = true;
     load.raw = common.output.raw_data;
     let target = runners::target(runners.as_ref(), &common.target, common.benchmark.dry_run)?;
@@ -106,7 +108,7 @@ fn scenario(
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }
 
-/// kperf's scenarios, all bundled.
+/// kperf's scenarios. All are built in.
 pub const SCENARIOS: [&str; 9] = [
     "node10_job1_pod100",
     "node10_job1_pod1k",
@@ -119,41 +121,41 @@ pub const SCENARIOS: [&str; 9] = [
     "timeseries_replay",
 ];
 
-/// Flags that every scenario has, before or after its name.
+/// Flags common to all scenarios. They may appear before or after the scenario name.
 #[derive(Clone, Debug, Args)]
 pub struct BenchFlags {
-    /// File for kperf's result; its folder is made [default: stdout].
+    /// File to write the kperf-format result to; missing directories are created [default: stdout].
     #[arg(long, value_name = "FILE")]
     pub result: Option<PathBuf>,
-    /// Where kwok, which plays the virtual nodes, may run: nodes with one of these labels. kperf's default, its own
-    /// test machines, is no default here. Repeatable.
+    /// Node affinity for kwok, which simulates the virtual nodes: run it on nodes with one of these labels. Unlike in
+    /// kperf, there is no default. Repeatable.
     #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
-    /// Image of kwok.
+    /// Container image for kwok.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
     pub kwok_image: String,
-    /// Longest time until the virtual nodes are ready.
+    /// Maximum time to wait for the virtual nodes to become ready.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::seconds_or_duration)]
     pub nodes_timeout: Duration,
     #[command(flatten)]
     pub runners: RunnersArgs,
-    /// Give virtual nodes the provider ID of an EKS node, so that EKS leaves them alone.
+    /// Give virtual nodes an EKS provider ID, so that EKS does not remove them.
     #[arg(long, hide = true)]
     pub eks: bool,
-    /// The scenario's configuration, YAML or JSON; its flags go on top of it. May have `thresholds` and `grants`
-    /// at its top, which are for the host.
+    /// Scenario configuration file (YAML or JSON); scenario flags override it. The top-level keys `thresholds` and
+    /// `grants` are read by the host.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Set one key of the configuration, as a flag of the scenario does. Repeatable.
+    /// Set a configuration key, like a scenario flag. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// A label of the run, kept in the report. Repeatable.
+    /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
-    /// A limit that decides about the exit code: METRIC [QUANTILE] OP LIMIT. Repeatable.
+    /// Pass/fail threshold that determines the exit code: METRIC [QUANTILE] OP LIMIT. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
-    /// Seed of every random choice [default: drawn; the summary says which].
+    /// Random seed [default: random, printed in the summary].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
     #[command(flatten)]
@@ -199,7 +201,7 @@ fn kperf_result(
     })
 }
 
-/// The defaults of the engine's flags, which `bench` does not have: the scenario decides.
+/// Returns the default engine flags. `bench` does not expose them, because the scenario controls the load.
 fn engine(seed: Option<u64>) -> Result<EngineArgs, Failed> {
     let matches = EngineArgs::augment_args(Command::new("engine"))
         .try_get_matches_from(["engine"])

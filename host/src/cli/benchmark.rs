@@ -1,4 +1,4 @@
-//! Flags of benchmarks, for `run` and `bench`.
+//! Benchmark flags shared by `run` and `bench`.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,44 +12,45 @@ use serde_json::Value;
 
 use crate::{benchmark::Benchmark, plugins::files::Files};
 
-/// Flags of benchmarks.
+/// Benchmark flags.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Benchmark")]
 pub struct BenchmarkArgs {
-    /// Folder below which the plugin may read files, by paths relative to it [default: for a bundled one the folder of
-    /// --config, else the working directory; for others none].
+    /// Directory from which the plugin may read files, using relative paths [default: for built-in plugins, the
+    /// directory of --config or else the working directory; for other plugins, none].
     #[arg(long, value_name = "DIR")]
     pub files: Option<PathBuf>,
     /// A second directory that a built-in plugin may read.
     #[arg(skip)]
     pub working_directory: Option<PathBuf>,
-    /// A program of this machine that the benchmark may run, as its files name it: hooks of kube-burner. Repeatable.
+    /// Local program that the benchmark may run (kube-burner hooks), named as in the benchmark's files. Repeatable.
     #[arg(long, value_name = "PROGRAM")]
     pub allow: Vec<String>,
-    /// Leave what the run created; `cleanup --run ID` deletes it later.
+    /// Keep the objects that the run created; delete them later with `cleanup --run ID`.
     #[arg(long)]
     pub keep: bool,
     /// Print the plan, the existing objects that would be modified or deleted, and missing permissions. Changes nothing.
     #[arg(long)]
     pub dry_run: bool,
-    /// Longest time the benchmark, or the load, may take. What was measured is in the report, and what a benchmark created
-    /// is deleted all the same.
+    /// Maximum duration of the benchmark or load test. After a timeout, partial results are reported and the
+    /// benchmark's objects are still deleted.
     #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
     pub timeout: Option<Duration>,
-    /// Longest time for deleting what the run created.
+    /// Maximum time for deleting the objects that the run created.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
     pub cleanup_timeout: Duration,
 }
 
 impl BenchmarkArgs {
-    /// A flag that was given and means nothing to a load, for messages.
+    /// Returns a flag that is set but does not apply to a load test, for error messages.
     pub(super) fn given(&self) -> Option<&'static str> {
         [(self.keep, "--keep"), (!self.allow.is_empty(), "--allow")]
             .into_iter()
             .find_map(|(given, flag)| given.then_some(flag))
     }
 
-    /// Without `--files`, a bundled plugin reads files beside `file`, its configuration.
+    /// Builds the [`Benchmark`]. Without `--files`, a built-in plugin may read the directory of its configuration file,
+    /// `file`.
     pub(super) fn describe(
         &self,
         plugin: Arc<Plugin>,

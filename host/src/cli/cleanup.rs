@@ -1,4 +1,4 @@
-//! `kperf-host cleanup`: deletes what a run left behind, because it was killed, kept it, or could not delete it.
+//! `kperf-host cleanup`: deletes the leftover objects of a run that was killed, used `--keep`, or failed to clean up.
 
 use std::time::Duration;
 
@@ -37,7 +37,7 @@ pub fn run(args: &CleanupArgs, live: &Live) -> Result<Exit, Failed> {
     let Some(id) = id else {
         return waiter.wait(list::run(cluster, args.timeout, live));
     };
-    // Runner groups go first, as they send load; node pools last, as pods run on them.
+    // Delete runner groups first, because they generate load, and node pools last, because pods run on them.
     let groups = waiter.wait(delete_groups(cluster, &id, args.timeout, live));
     let report = waiter.wait(cleanup::clean(cluster, &id, None, args.timeout, |_| {}));
     say_clean(&report, &id, live);
@@ -57,23 +57,23 @@ pub fn run(args: &CleanupArgs, live: &Live) -> Result<Exit, Failed> {
   kperf-host cleanup --run r6926ab12-3f00aa
 ")]
 pub struct CleanupArgs {
-    /// The run, by the id in its report and in the label `kperf-host.io/run` of its objects. Its runner groups and
-    /// node pools go too.
+    /// ID of the run to clean up, as shown in its report and in the `kperf-host.io/run` label of its objects. The run's
+    /// runner groups and node pools are deleted too.
     #[arg(long, value_name = "ID", required_unless_present = "list")]
     pub run: Option<String>,
-    /// List the runs for which --run would delete something, and delete nothing. Each line has the id, the age, and what is
-    /// left: namespaces, other objects (`objects/RESOURCE=COUNT`), runner groups (`runnergroup/NAME`) and node pools
-    /// (`nodepool/NAME`). Runs that are still in progress are listed too.
+    /// List the runs that have leftover objects, without deleting anything. Each line shows the run ID, the age, and
+    /// the leftovers: namespaces, other objects (`objects/RESOURCE=COUNT`), runner groups (`runnergroup/NAME`) and node
+    /// pools (`nodepool/NAME`). Runs that are still in progress are listed too.
     #[arg(long, conflicts_with = "run")]
     pub list: bool,
-    /// Longest time for deleting, or for listing.
+    /// Maximum time for deleting or listing.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
     pub target: TargetArgs,
 }
 
-/// Outcome of deleting a run's runner groups, or its node pools.
+/// Outcome of deleting a run's runner groups or node pools.
 #[derive(Default)]
 struct Became {
     were_there: bool,
@@ -81,7 +81,7 @@ struct Became {
 }
 
 impl Became {
-    /// Listing failed. If the server forbids the user to list runner groups or pools, the user has made none.
+    /// Reports a failed list request. A user who is forbidden to list runner groups or pools cannot have created any.
     fn unknown(run: &RunId, what: &str, failure: &ApiFailure, live: &Live) -> Self {
         live.say(&format!(
             "run {run}: {what} of it cannot be looked for: {failure}"
@@ -93,7 +93,7 @@ impl Became {
     }
 }
 
-/// Deletes the runner groups that a run has started, and their namespace with the last one.
+/// Deletes the runner groups that a run started. Their namespace is deleted with the last group.
 async fn delete_groups(cluster: &Cluster, run: &RunId, timeout: Duration, live: &Live) -> Became {
     let groups = match cleanup::started_groups(cluster, Some(run)).await {
         Ok(groups) => groups,
@@ -113,7 +113,8 @@ async fn delete_groups(cluster: &Cluster, run: &RunId, timeout: Duration, live: 
     became
 }
 
-/// Deletes the node pools that a run has claimed: after its namespaces, whose pods are on them.
+/// Deletes the node pools that a run claimed. Call this after deleting the run's namespaces, whose pods run on the
+/// pools.
 async fn delete_pools(cluster: &Cluster, run: &RunId, timeout: Duration, live: &Live) -> Became {
     let stop = Stop::new();
     let claimed = match nodepool::claimed(cluster, Some(run), &stop).await {

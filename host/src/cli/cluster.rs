@@ -1,4 +1,4 @@
-//! A cluster for commands that work on it and drive no load.
+//! Cluster access for commands that manage objects and generate no load.
 
 use kperf_cluster::api::Cluster;
 use kperf_load::Stop;
@@ -14,14 +14,14 @@ use crate::{
 };
 
 pub struct Connected {
-    /// Its calls have to run in `waiter`.
+    /// Calls on the cluster must run in `waiter`.
     pub cluster: Cluster,
     pub waiter: Waiter,
-    /// Keeps the simulator alive, if that is the target.
+    /// Keeps the simulator alive if it is the target.
     pub resolved: RunTarget,
 }
 
-/// Sends nothing yet.
+/// Resolves the target and creates a client. Sends no requests.
 pub fn connect(args: &TargetArgs, waiter: Waiter) -> Result<Connected, Failed> {
     let choice = args.choice().or_exit(Exit::Usage)?;
     let resolved = target::resolve(&choice)?;
@@ -33,7 +33,7 @@ pub fn connect(args: &TargetArgs, waiter: Waiter) -> Result<Connected, Failed> {
     })
 }
 
-/// As [`connect`], for work that Ctrl-C stops.
+/// Like [`connect`], but also returns a stop signal that Ctrl-C triggers.
 pub fn open(args: &TargetArgs) -> Result<(Connected, Stop), Failed> {
     let connected = connect(args, Waiter::new().or_exit(Exit::Failure)?)?;
     for warning in &connected.resolved.warnings {

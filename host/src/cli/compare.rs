@@ -1,5 +1,5 @@
-//! `kperf-host compare`: reports of runs before and after a change in, what became worse out. Or those of a history, and since
-//! when.
+//! `kperf-host compare`: detects regressions between runs before and after a change, or change points in a history of
+//! runs.
 
 use std::{path::PathBuf, slice, time::SystemTime};
 
@@ -69,7 +69,7 @@ fn of_history(args: &CompareArgs, live: &Live) -> Result<Exit, Failed> {
     let report = |run_id, now| {
         let mut report = history.report(run_id, now);
         let target = runs.first().and_then(|run| run.environment.get("target"));
-        // Exporters must not show numbers of the simulator as those of a server.
+        // Exporters must not present simulator results as results of a real server.
         if let Some(target) = target.filter(|_| is_simulated) {
             let target = target.clone();
             report.environment.insert("target".to_owned(), target);
@@ -92,7 +92,7 @@ fn nothing() -> anyhow::Error {
     anyhow!("there is nothing that could be compared")
 }
 
-/// Prints the answer, and hands its report to the outputs with the runs that they show.
+/// Prints the result, then passes the comparison report and the compared runs to the exporters.
 fn finish(
     mut text: String,
     is_simulated: bool,
@@ -131,22 +131,23 @@ those given. With --history it is 3 when a number is still worse than before one
 "
 )]
 pub struct CompareArgs {
-    /// Reports of runs before the change, as `--output json=FILE` writes them, plain or compressed with gzip; a folder
-    /// means every .json and .json.gz in it.
+    /// Reports of the runs before the change, as written by `--output json=FILE`, optionally gzip-compressed. A
+    /// directory selects all its .json and .json.gz files.
     #[arg(value_name = "BEFORE", required = true)]
     pub before: Vec<PathBuf>,
-    /// Say in which run of a series numbers became worse or better. Give the reports of all runs, for example of each night;
-    /// their starts decide the order.
+    /// Detect change points: find the runs at which metrics regressed or improved. Pass the reports of all runs, for
+    /// example nightly runs; they are ordered by start time.
     #[arg(long, conflicts_with = "after")]
     pub history: bool,
-    /// Reports of runs after it.
+    /// Reports of the runs after the change.
     #[arg(value_name = "AFTER", last = true)]
     pub after: Vec<PathBuf>,
-    /// How much worse numbers may be: `5%` for all, or `'p99 10%'` for one measure: together, p50, p99, mean, failed, rate, cpu or
-    /// memory. Of `failed` it is the share itself: 1% is one request in a hundred more. Repeatable.
+    /// Tolerated regression: `5%` for all measures, or `'p99 10%'` for one of together (overall latency), p50, p99,
+    /// mean, failed, rate, cpu and memory. For `failed` the tolerance is absolute: 1% allows one more failure per 100
+    /// requests. Repeatable.
     #[arg(long = "tolerance", value_name = "[MEASURE] PERCENT", value_parser = tolerance)]
     pub tolerances: Vec<Tolerance>,
-    /// Print a table in Markdown, for a pull request.
+    /// Print the table as Markdown, for example for a pull request.
     #[arg(long)]
     pub markdown: bool,
     #[command(flatten)]
@@ -159,7 +160,7 @@ impl CompareArgs {
         output::prepare(&self.output, &mut plugins)
     }
 
-    /// Files of the runs before and after the change.
+    /// Returns the report paths of the runs before and after the change.
     fn sides(&self) -> anyhow::Result<(&[PathBuf], &[PathBuf])> {
         let (before, after) = match (self.before.as_slice(), self.after.as_slice()) {
             ([before, after], []) => (slice::from_ref(before), slice::from_ref(after)),

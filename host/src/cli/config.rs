@@ -1,4 +1,4 @@
-//! Configurations of plugins, from `--config` and `--set`; and what a configuration file says to the host.
+//! Builds plugin configurations from `--config` and `--set`, and extracts the keys that are meant for the host.
 
 use std::path::Path;
 
@@ -15,15 +15,15 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
-/// Keys of a benchmark's configuration file that are for the host.
+/// Keys in a benchmark's configuration file that the host reads instead of the plugin.
 #[derive(Default)]
 pub(super) struct HostKeys {
     pub(super) thresholds: Vec<ThresholdSpec>,
     grants: Vec<Grant>,
 }
 
-/// The checked configuration of a benchmark: the user's file, or the benchmark's own; with `sets`, then `flags`, on top. Only the
-/// user's file may also have keys for the host.
+/// Builds and validates a benchmark's configuration. Starts from the user's file or the plugin's default, then applies
+/// `sets` and `apply_flags`. Only the user's file may contain host keys.
 pub(super) fn benchmark_config(
     plugin: &Plugin,
     file: Option<&Path>,
@@ -65,8 +65,8 @@ fn with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), Fai
     Ok((config, keys))
 }
 
-/// What a benchmark may do. A bundled one may do what it asks for, since the user typed its name; any other only what the
-/// user grants.
+/// Returns a benchmark's access. A built-in plugin gets the grants that it requests, because the user selected it by
+/// name. Other plugins get only the user's grants.
 pub(super) fn benchmark_access(
     plugin: &Plugin,
     is_bundled: bool,
@@ -83,7 +83,7 @@ pub(super) fn benchmark_access(
     Ok(Access::by_user(grants))
 }
 
-/// Reads each of several texts; one that cannot be read is bad usage.
+/// Parses each string. A parse failure is a usage error.
 pub(super) fn each<T>(
     texts: &[String],
     read: impl Fn(&str) -> anyhow::Result<T>,
@@ -96,7 +96,7 @@ fn parse_grants(place: &str, texts: &[String]) -> Result<Vec<Grant>, Failed> {
     each(texts, |text| text.parse().with_context(|| place.to_owned()))
 }
 
-/// Limits; `place` is the flag or the key that has them.
+/// Parses threshold expressions. `location` names their flag or key in error messages.
 pub(super) fn thresholds(place: &str, texts: &[String]) -> Result<Vec<ThresholdSpec>, Failed> {
     each(texts, |text| {
         ThresholdSpec::parse(text).with_context(|| format!("{place} {}", kperf_text::word(text)))
@@ -119,12 +119,12 @@ pub(super) fn read_config(path: &Path) -> Result<Value, Failed> {
         .or_exit(Exit::Usage)
 }
 
-/// Adds line numbers of the file to the plugin's complaints, unless `sets` changed the configuration.
+/// Adds the file name to validation errors, and line numbers unless `sets` changed the configuration.
 fn placed(mut error: ConfigError, path: Option<&Path>, sets: &[String]) -> anyhow::Error {
     let Some(path) = path else {
         return error.into();
     };
-    // A pipe cannot be read again.
+    // A pipe cannot be read twice.
     if path.is_file()
         && sets.is_empty()
         && let Ok(text) = file::read(path, Kind::CONFIGURATION)
@@ -139,8 +139,8 @@ fn placed(mut error: ConfigError, path: Option<&Path>, sets: &[String]) -> anyho
     anyhow!("{}: {error}", path.display())
 }
 
-/// A generator's own configuration, to be changed by `sets`. If they choose another resource, only its version stays: the
-/// namespace of pods is no default for nodes.
+/// Returns a generator's default configuration, as the base for `sets`. If `sets` selects another resource, only
+/// `version` is retained: the default namespace for pods, for example, does not apply to nodes.
 pub(super) fn sample(plugin: &Plugin, sets: &[String]) -> Value {
     let mut sample = plugin.default_config();
     let own = sample
@@ -157,7 +157,7 @@ pub(super) fn sample(plugin: &Plugin, sets: &[String]) -> Value {
 }
 
 pub(super) fn set_keys(mut config: Value, sets: &[String]) -> Result<Value, Failed> {
-    // An empty file is a configuration without keys.
+    // An empty file is an empty configuration.
     if config.is_null() {
         config = Value::Object(Map::new());
     }

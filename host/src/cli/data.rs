@@ -1,4 +1,4 @@
-//! `kperf-host data`: sets of objects that fill a server, with kperf's names and flags.
+//! `kperf-host data`: manages data sets of test objects, with kperf's object names and flags.
 
 use std::path::PathBuf;
 
@@ -57,26 +57,27 @@ fn of_kind<A: Args + Shape>(
 
 #[derive(Debug, Subcommand)]
 pub enum DataCommand {
-    /// ConfigMaps runkperf-cm-NAME-<i>.
+    /// Manage sets of ConfigMaps named runkperf-cm-NAME-<i>.
     #[command(visible_alias = "cm")]
     Configmap(KindArgs<PayloadArgs>),
-    /// DaemonSets NAME-<i> for virtual nodes.
+    /// Manage sets of DaemonSets for virtual nodes, named NAME-<i>.
     #[command(visible_alias = "ds")]
     Daemonset(KindArgs<CountArgs>),
-    /// Secrets runkperf-secret-NAME-<i>.
+    /// Manage sets of Secrets named runkperf-secret-NAME-<i>.
     Secret(KindArgs<PayloadArgs>),
-    /// Pods runkperf-pod-NAME-<i> for virtual nodes. Without such nodes they wait, and fill the server all the same.
+    /// Manage sets of Pods for virtual nodes, named runkperf-pod-NAME-<i>. Without virtual nodes, the pods stay pending
+    /// but are still stored.
     Pod(KindArgs<PodArgs>),
-    /// Events runkperf-event-NAME-<i>; the server forgets them after a while.
+    /// Manage sets of Events named runkperf-event-NAME-<i>; the API server expires them after their TTL.
     Event(KindArgs<EventArgs>),
 }
 
 #[derive(Debug, Args)]
 pub struct KindArgs<A: Args> {
-    /// kperf takes this flag here, too.
+    /// Path to the kubeconfig file; accepted here for compatibility with kperf.
     #[arg(long, value_name = "FILE", hide = true)]
     pub kubeconfig: Option<PathBuf>,
-    /// Namespace; made if it is not there.
+    /// Namespace of the objects; created if it does not exist.
     #[arg(
         long,
         short,
@@ -91,12 +92,12 @@ pub struct KindArgs<A: Args> {
 
 #[derive(Debug, Subcommand)]
 pub enum SetCommand<A: Args> {
-    /// Make a set. Objects of it that are there already get the same content; pods cannot be changed: delete their set first.
+    /// Create a set. Existing objects are updated to the same content. Pods cannot be updated: delete their set first.
     Add(Box<AddArgs<A>>),
-    /// Remove a set; its namespace stays. Objects are known by their names, also when a PUT took their labels.
+    /// Delete a set but not its namespace. Objects are matched by name, even if a PUT removed their labels.
     #[command(visible_alias = "del")]
     Delete(DeleteArgs),
-    /// Show sets.
+    /// List sets.
     List(ListArgs),
 }
 
@@ -106,80 +107,80 @@ pub struct AddArgs<A: Args> {
     pub name: String,
     #[command(flatten)]
     pub set: A,
-    /// Objects created a second, 0 = as fast as the server answers [default: 30; events 100].
+    /// Objects to create per second, 0 = unlimited [default: 30; 100 for events].
     #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true, value_parser = super::rate)]
     pub qps: Option<f64>,
-    /// Objects that are due at once at the start [default: 10; events 200].
+    /// Burst size: objects that may be created at once at the start [default: 10; 200 for events].
     #[arg(long, value_name = "N")]
     pub burst: Option<u32>,
     #[command(flatten)]
     pub target: TargetArgs,
 }
 
-/// Sets of ConfigMaps, Secrets and Pods.
+/// Flags for sets of ConfigMaps, Secrets and Pods.
 #[derive(Debug, Args)]
 pub struct PayloadArgs {
-    /// Bytes of payload of each object.
+    /// Payload size of each object, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 100)]
     pub size: u64,
-    /// Objects with the same ownerID, created side by side.
+    /// Number of objects that share an ownerID and are created concurrently.
     #[arg(long, value_name = "N", default_value_t = 30)]
     pub group_size: u64,
-    /// Objects.
+    /// Number of objects to create.
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub total: u64,
 }
 
-/// Sets of Pods.
+/// Flags for sets of Pods.
 #[derive(Debug, Args)]
 pub struct PodArgs {
     #[command(flatten)]
     pub payload: PayloadArgs,
-    /// Leave them without a node, and the scheduler without work.
+    /// Leave the pods unscheduled, without putting load on the scheduler.
     #[arg(long)]
     pub unscheduled: bool,
 }
 
-/// Sets of DaemonSets.
+/// Flags for sets of DaemonSets.
 #[derive(Debug, Args)]
 pub struct CountArgs {
-    /// DaemonSets.
+    /// Number of DaemonSets to create.
     #[arg(long, value_name = "N", default_value_t = 1)]
     pub count: u64,
 }
 
-/// Sets of Events.
+/// Flags for sets of Events.
 #[derive(Debug, Args)]
 pub struct EventArgs {
-    /// Bytes of the message of each.
+    /// Message size of each event, in bytes.
     #[arg(long, value_name = "BYTES", default_value_t = 5000)]
     pub size: u64,
-    /// Events with the same ownerID, created side by side.
+    /// Number of events that share an ownerID and are created concurrently.
     #[arg(long, value_name = "N", default_value_t = 100)]
     pub group_size: u64,
-    /// Events.
+    /// Number of events to create.
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub total: u64,
-    /// Why it happened.
+    /// Value of the events' `reason` field.
     #[arg(long, value_name = "WORD", default_value = "KperfGenerated")]
     pub reason: String,
-    /// Normal or Warning.
+    /// Event type: Normal or Warning.
     #[arg(long = "type", value_name = "TYPE", default_value = "Normal")]
     pub event_type: String,
-    /// What they are about, in the same namespace.
+    /// Object that the events refer to, in the same namespace.
     #[arg(long, value_name = "KIND/NAME", default_value = "Pod/fake-pod", value_parser = kind_and_name)]
     pub involved_object: (String, String),
 }
 
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
-    /// Names of sets.
+    /// Names of the sets to delete.
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
-    /// Objects deleted a second, 0 = as fast as the server answers.
+    /// Objects to delete per second, 0 = unlimited.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 0.0, allow_negative_numbers = true, value_parser = super::rate)]
     pub qps: f64,
-    /// Objects that are due at once at the start.
+    /// Burst size: objects that may be deleted at once at the start.
     #[arg(long, value_name = "N", default_value_t = 50)]
     pub burst: u32,
     #[command(flatten)]
@@ -188,17 +189,17 @@ pub struct DeleteArgs {
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Names of sets [default: all].
+    /// Names of the sets to list [default: all].
     #[arg(value_name = "NAME")]
     pub names: Vec<String>,
-    /// How to print it.
+    /// Output format.
     #[arg(long, short, value_name = "FORMAT", default_value = "table")]
     pub output: ListFormat,
     #[command(flatten)]
     pub target: TargetArgs,
 }
 
-/// A kind's own flags, written into the description of a set.
+/// Kind-specific flags that fill in a [`DataSpec`].
 trait Shape {
     fn apply(self, spec: &mut DataSpec);
 }

@@ -1,4 +1,4 @@
-//! Flags of loads, and of the engine that sends them.
+//! Flags for the load and the load engine.
 
 use std::time::Duration;
 
@@ -21,45 +21,45 @@ use crate::{
     servers::ServerMetrics,
 };
 
-/// kperf's load flags; each overrides the profile.
+/// kperf's load flags. Each overrides the value in the profile.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Load")]
 pub struct LoadArgs {
-    /// Requests per second, 0 = closed loop: as fast as the clients go.
+    /// Requests per second, 0 = closed loop: each client sends as fast as it can.
     #[arg(long, value_name = "PER_SECOND", allow_negative_numbers = true)]
     pub rate: Option<f64>,
-    /// Requests in all [default: the profile's; 1000 when there is no duration either].
+    /// Total number of requests [default: from the profile; 1000 if no duration is set either].
     #[arg(long, value_name = "N")]
     pub total: Option<u64>,
-    /// How long to send: seconds, or with a unit (90s, 5m). Ignored when a total is set.
+    /// Duration of the load, in seconds or with a unit (90s, 5m). Ignored if a total is set.
     #[arg(long, value_name = "TIME", value_parser = seconds_or_duration)]
     pub duration: Option<Duration>,
-    /// Connections, all opened before the first request [default: the profile's, else 1].
+    /// Number of connections, all opened before the first request [default: from the profile, or 1].
     #[arg(long, value_name = "N")]
     pub conns: Option<u32>,
-    /// Clients; client i works on connection i mod conns [default: the profile's, else 1].
+    /// Number of concurrent clients; client i uses connection i mod conns [default: from the profile, or 1].
     #[arg(long, value_name = "N")]
     pub client: Option<u32>,
-    /// What to accept.
+    /// Response content type to request in the Accept header.
     #[arg(long, value_name = "TYPE")]
     pub content_type: Option<ContentType>,
-    /// Use HTTP/1.1, one socket per client.
+    /// Use HTTP/1.1, with one socket per client.
     #[arg(long, num_args = 0..=1, default_missing_value = "true", value_name = "BOOL", require_equals = true)]
     pub disable_http2: Option<bool>,
-    /// How often a 429 or 5xx with Retry-After is tried again.
+    /// Maximum number of retries after a 429 or 5xx response with Retry-After.
     #[arg(long, value_name = "N")]
     pub max_retries: Option<u32>,
-    /// User-Agent of the requests.
+    /// User-Agent header of the requests.
     #[arg(long, value_name = "TEXT")]
     pub user_agent: Option<String>,
-    /// Fill the terminal with what happens, second by second; the server is asked for its numbers as often. Without a terminal
-    /// there are lines as always.
+    /// Show a full-screen live dashboard, and scrape server metrics every second. Without a terminal, the usual
+    /// progress lines are printed.
     #[arg(long, conflicts_with = "plain")]
     pub live: bool,
 }
 
 impl LoadArgs {
-    /// For [`crate::input::profile::Profile::flags`].
+    /// Converts the flags to overrides for [`crate::input::profile::Profile::flags`].
     pub fn spec(&self) -> Spec {
         let duration = |duration| SignedDuration::try_from(duration).unwrap_or(SignedDuration::MAX);
         Spec {
@@ -77,7 +77,8 @@ impl LoadArgs {
         }
     }
 
-    /// Lets phases fill the terminal if that was asked for. Then the server is asked every second, unless the user chose.
+    /// Enables the dashboard if `--live` is set. Server metrics are then scraped every second, unless the user
+    /// configured scraping.
     pub fn watch(&self, live: &mut Live, server: &mut ServerMetrics) {
         if self.live {
             live.watch();
@@ -87,7 +88,7 @@ impl LoadArgs {
         }
     }
 
-    /// A flag of these that was given, for messages.
+    /// Returns the first load flag that is set, for error messages.
     pub fn given(&self) -> Option<&'static str> {
         [
             (self.rate.is_some(), "--rate"),
@@ -105,53 +106,54 @@ impl LoadArgs {
     }
 }
 
-/// Flags of the engine that kperf does not have.
+/// Engine flags, which kperf does not have.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Engine")]
 pub struct EngineArgs {
-    /// Seed of every random choice [default: drawn; the summary says which].
+    /// Random seed [default: random, printed in the summary].
     #[arg(long, value_name = "N")]
     pub seed: Option<u64>,
-    /// Threads that send, each with its own connections [default: by cores and connections].
+    /// Number of load generator threads, each with its own connections [default: based on CPUs and connections].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1024))]
     pub shards: Option<u32>,
-    /// Longest wait for an answer, 0 = forever. Plugins send it as `timeout=` too.
+    /// Request timeout, 0 = none. Plugins also send it as the `timeout=` query parameter.
     #[arg(long, value_name = "TIME", default_value = "60s", value_parser = seconds_or_duration)]
     pub deadline: Duration,
-    /// Longest wait for requests in flight after the last send; requests without a response by then fail [default: each
-    /// request has until its --deadline].
+    /// Maximum time to wait for in-flight requests after the last send; requests without a response by then fail
+    /// [default: each request has until its --deadline].
     #[arg(long, value_name = "TIME", value_parser = seconds_or_duration)]
     pub drain: Option<Duration>,
-    /// End a load that has no duration once no connection to the server could be made for so long, 0 = never. A server that
-    /// is restarted is back by then.
+    /// Stop a load that has no duration after the server has been unreachable for this long, 0 = never. The default
+    /// allows for a server restart.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = seconds_or_duration)]
     pub max_outage: Duration,
-    /// Arrivals within one tick are released together.
+    /// Pacing granularity: arrivals within one tick are released together.
     #[arg(long, value_name = "TIME", default_value = "100us", value_parser = duration)]
     pub tick: Duration,
-    /// Longest wait for answers to pile up before they are read, 0 = off. Only with the kernel's time stamps, up to an
-    /// eighth of what fast answers take, and never past a send that is due. Unless it is 0, an answer that is alone on its
-    /// connection may be read up to 5 ms after it came; its time is that of the kernel.
+    /// Maximum time to coalesce responses before reading them, 0 = off. Requires kernel timestamps. The wait is at most
+    /// an eighth of the latency of fast responses, and never delays a scheduled send. Unless this is 0, the only
+    /// outstanding response on a connection may be read up to 5 ms after it arrives; its latency is still taken from
+    /// the kernel timestamp.
     #[arg(long, value_name = "TIME", default_value = "200us", value_parser = duration)]
     pub pile_up: Duration,
-    /// Stamp answers when they are read, not when the kernel received them. On macOS this is always so.
+    /// Timestamp responses when they are read instead of when the kernel receives them. Always the case on macOS.
     #[arg(long)]
     pub no_kernel_timestamps: bool,
-    /// Ask for plain bodies. Otherwise the server may compress them, as it does large lists for every client that uses
-    /// client-go.
+    /// Request uncompressed responses. By default the server may compress them, as it does with large lists for all
+    /// client-go clients.
     #[arg(long)]
     pub disable_compression: bool,
-    /// Arrivals that may wait for a free client before more are dropped
-    /// [default: ten seconds of arrivals, at least 10000].
+    /// Maximum number of arrivals waiting for a free client; further arrivals are dropped [default: ten seconds of
+    /// arrivals, at least 10000].
     #[arg(long, value_name = "N")]
     pub max_backlog: Option<u64>,
-    /// Length of an interval.
+    /// Length of each reporting interval.
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = seconds_or_duration)]
     pub interval: Duration,
 }
 
 impl EngineArgs {
-    /// Plugins can hold seeds below 2^53.
+    /// Returns the validated seed. Plugins can only represent seeds below 2^53.
     pub fn seed(&self) -> Result<Option<u64>, Failed> {
         self.seed
             .map(|seed| {
@@ -163,7 +165,7 @@ impl EngineArgs {
             .or_exit(Exit::Usage)
     }
 
-    /// How loads use their connections, as far as flags decide; a profile says the rest.
+    /// Builds the engine configuration from the flags. The profile supplies the remaining settings.
     pub fn settings(&self, user_agent: Option<&str>) -> Result<EngineConfig, Failed> {
         let user_agent = user_agent.map_or_else(
             || {

@@ -1,4 +1,4 @@
-//! Log lines on standard error, by `-v` and RUST_LOG.
+//! Logging to stderr, controlled by `-v` and `RUST_LOG`.
 
 use std::fmt;
 
@@ -17,7 +17,7 @@ use tracing_subscriber::{
 
 use crate::terminal::{self, has_colours};
 
-/// RUST_LOG wins over the flag. Text from outside is made printable as it is written.
+/// Initialises logging. `RUST_LOG` overrides `-v`. Field values are sanitised, because they may contain untrusted text.
 pub(super) fn start(verbose: u8, plain: bool) {
     // Plugins log under the target `plugin`.
     let of_ours = |others: Targets, level: LevelFilter| {
@@ -50,7 +50,7 @@ pub(super) fn start(verbose: u8, plain: bool) {
         .with_ansi(has_colours(plain))
         .fmt_fields(fields.delimited(" "))
         .with_target(verbose > 0)
-        // The subscriber would report a closed stderr by eprintln!, which panics then.
+        // The subscriber would report a closed stderr with `eprintln!`, which would panic.
         .log_internal_errors(false);
     if verbose == 0 && filter.is_none() {
         builder

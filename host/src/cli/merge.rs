@@ -1,4 +1,4 @@
-//! `kperf-host merge`: report documents in, one report out.
+//! `kperf-host merge`: merges several reports into one.
 
 use std::{
     fs::File,
@@ -35,7 +35,7 @@ pub fn run(args: &MergeArgs, live: &Live) -> Result<Exit, Failed> {
     Ok(run::deliver(report, &circumstances, exports, on_stderr))
 }
 
-/// Names the files that cannot be merged. Without `--skip-bad` they are an error.
+/// Merges the files and prints those that cannot be merged. Such files are an error unless `--skip-bad` is set.
 fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
     let files = documents(&args.files)?;
     let options = Options {
@@ -67,7 +67,7 @@ fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
     merged.or_exit(Exit::Failure)
 }
 
-/// So many documents that cannot be merged are named.
+/// Maximum number of rejected reports that are listed individually.
 const NAMED: usize = 10;
 
 #[derive(Debug, Args)]
@@ -80,21 +80,21 @@ The exit code is that of the worst run, for example 5 if a plugin failed, 130 if
 successful request. Thresholds are evaluated again, on the merged data.
 ")]
 pub struct MergeArgs {
-    /// What `--output json=FILE` wrote, plain or compressed with gzip; a folder means every .json and .json.gz in it,
-    /// - means one document on standard input.
+    /// Reports written by `--output json=FILE`, optionally gzip-compressed. A directory selects all its .json and
+    /// .json.gz files, and - reads one report from standard input.
     #[arg(value_name = "FILE", required = true)]
     pub files: Vec<PathBuf>,
-    /// Leave out documents that cannot be merged, and say so in the report; without it they are an error.
+    /// Skip reports that cannot be merged instead of failing, and note them in the merged report.
     #[arg(long)]
     pub skip_bad: bool,
-    /// Merge runs of different profiles too: other phases, settings or plugins.
+    /// Allow merging runs with different phases, settings or plugins.
     #[arg(long)]
     pub mixed: bool,
-    /// Most runners whose own numbers are in the report.
+    /// Maximum number of runners whose individual results are included in the report.
     #[arg(long, value_name = "N", default_value_t = merge::LINES)]
     pub runner_lines: usize,
-    /// A limit that decides about the exit code, on top of those the documents were judged by, which are judged
-    /// anew. Repeatable.
+    /// Additional pass/fail threshold that determines the exit code. The thresholds stored in the reports are
+    /// re-evaluated too. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `kperf-host net`: network benchmarks by measuring programs such as iperf3.
+//! `kperf-host net`: network benchmarks with tools such as iperf3.
 
 use clap::Subcommand;
 
@@ -32,16 +32,16 @@ pub fn run(command: NetCommand, live: &Live) -> Result<Exit, Failed> {
 
 #[derive(Debug, Subcommand)]
 pub enum NetCommand {
-    /// Run a network benchmark between worker processes on this machine; no cluster needed.
+    /// Run a network benchmark between local worker processes; needs no cluster.
     Run(Box<local::RunArgs>),
-    /// Be a worker: run what an orchestrator asks for, within the allow list.
+    /// Start a worker, which runs an orchestrator's commands if the allow list permits them.
     Worker(Box<worker::WorkerArgs>),
-    /// Be the orchestrator of workers anywhere: pair them, measure, keep and hand over the results.
+    /// Start an orchestrator, which pairs workers, runs the measurements, and stores and publishes the results.
     Orchestrator(Box<orchestrator::OrchestratorArgs>),
-    /// Run a network benchmark between pods of a cluster: deploy, wait, fetch the results, remove everything.
+    /// Run a network benchmark between pods in a cluster: deploy, wait, fetch the results and clean up.
     Launch(Box<launch::LaunchArgs>),
-    /// Judge, show and export the results file of an earlier run, of this program or another.
+    /// Evaluate, print and export the results file of an earlier run, written by kperf-host or another program.
     Report(report::ReportArgs),
-    /// Say what the output of a measuring program means, as one JSON object.
+    /// Parse the output of a measurement tool and print the result as one JSON object.
     Parse(parse::ParseArgs),
 }

@@ -1,10 +1,10 @@
-//! Node pools as a person hears of them: what is going on, and how it ended.
+//! Progress messages and exit codes for node pool operations.
 
 use kperf_cluster::virtual_nodes::nodepool::{PoolError, PoolEvent};
 
 use crate::process::exit::{self, Exit, Failed};
 
-/// An event as a line.
+/// Formats an event as a progress line.
 pub fn describe(pool: &str, event: &PoolEvent) -> String {
     match event {
         PoolEvent::Controllers { count: 1 } => format!("nodepool {pool}: starting its controller"),
@@ -22,7 +22,7 @@ pub fn describe(pool: &str, event: &PoolEvent) -> String {
     }
 }
 
-/// An error of a pool with its exit code.
+/// Attaches the exit code to a node pool error.
 pub fn failed(error: PoolError) -> Failed {
     let exit = match &error {
         error if error.is_usage() => Exit::Usage,

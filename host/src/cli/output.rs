@@ -15,25 +15,26 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
-/// Where results go besides the terminal.
+/// Output destinations in addition to the terminal.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Results")]
 pub struct OutputArgs {
-    /// Hand the results to an exporter: a bundled one (json, html, csv, junit, kperf-json, perf-data, pushgateway) or a path to a
-    /// component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the default).
-    /// Repeatable.
+    /// Export the results with a built-in exporter (json, html, csv, junit, kperf-json, perf-data, pushgateway) or the
+    /// path of an exporter component. DEST is a file, a directory (ending in /), an http(s) URL, or - for stdout (the
+    /// default). Repeatable.
     #[arg(short, long = "output", value_name = "NAME[=DEST]")]
     pub outputs: Vec<String>,
     /// Configure an exporter, for example kperf-json.format=flat. Repeatable.
     #[arg(long = "output-set", value_name = "NAME.KEY=VALUE")]
     pub output_sets: Vec<String>,
-    /// Keep every exchange and hand them to the exporters; memory grows with the run.
+    /// Record every request and pass the records to the exporters; memory use grows with the length of the run.
     #[arg(long)]
     pub raw_data: bool,
 }
 
 impl OutputArgs {
-    /// For one of several runs: file names get its number and name, and in folders it has a subfolder of its own.
+    /// Returns the outputs for one of several runs. File names get the run's number and name as a suffix, and
+    /// directories get a subdirectory for the run.
     pub fn of_one(&self, number: usize, run: &str) -> Self {
         let name: String = Path::new(run)
             .file_stem()
@@ -66,7 +67,7 @@ impl OutputArgs {
     }
 }
 
-/// Loads the exporters, and checks their configuration and destinations.
+/// Loads the exporters and validates their configurations and destinations.
 pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTarget>, Failed> {
     let settings = args.output_sets.iter();
     let mut settings: Vec<Setting<'_>> = settings
@@ -84,13 +85,13 @@ pub fn prepare(args: &OutputArgs, plugins: &mut Plugins) -> Result<Vec<ExportTar
     Ok(outputs)
 }
 
-/// `NAME.KEY=VALUE` of `--output-set`.
+/// One `--output-set NAME.KEY=VALUE`.
 struct Setting<'a> {
     text: &'a str,
     is_used: bool,
 }
 
-/// Loads an exporter and configures it by the settings that have its name.
+/// Loads an exporter and applies the settings that start with its name.
 fn exporter(
     text: &str,
     settings: &mut [Setting<'_>],
@@ -119,7 +120,7 @@ fn exporter(
         );
     }
     let mut config = None;
-    // A plugin that is given by its file may be called by its own name, too.
+    // Settings for a plugin that is loaded from a file may also use the plugin's own name.
     let names = [name, plugin.info().name.as_str()];
     for setting in settings {
         let mut names = names.iter();
@@ -149,7 +150,7 @@ fn exporter(
     })
 }
 
-/// Users who are unsure where the destination belongs pass it to `--output-set`, whose errors quote the value.
+/// Redacts URLs in an error. Users may mistakenly pass a destination to `--output-set`, whose errors quote the value.
 fn without_urls(error: impl std::fmt::Display) -> anyhow::Error {
     anyhow::Error::msg(redact_urls(&format!("{error:#}")))
 }
@@ -207,7 +208,8 @@ fn same_file(outputs: &[ExportTarget]) -> Option<(&ExportTarget, &ExportTarget)>
         })
 }
 
-/// The absolute path, without links as far as it exists: `a.json` and `./b/../a.json` are the same file.
+/// Returns the absolute path, with symlinks resolved as far as it exists, so that `a.json` and `./b/../a.json` compare
+/// equal.
 fn whole(path: &Path) -> PathBuf {
     let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     if let Ok(real) = path.canonicalize() {
@@ -219,7 +221,7 @@ fn whole(path: &Path) -> PathBuf {
     }
 }
 
-/// `a.b=VALUE` into an object: VALUE is JSON where it reads as such, else text.
+/// Applies `a.b=VALUE` to an object. VALUE is parsed as JSON if possible, and is a string otherwise.
 pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<()> {
     let Some((path, text)) = setting.split_once('=') else {
         bail!("`{setting}` is not KEY=VALUE");

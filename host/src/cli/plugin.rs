@@ -1,4 +1,4 @@
-//! `kperf-host plugin`: list, search, inspect, test, start a new one, and share them through registries.
+//! `kperf-host plugin`: lists, searches, inspects, tests and creates plugins, and distributes them through registries.
 
 mod component;
 pub(super) mod inspect;
@@ -32,32 +32,32 @@ pub fn run(command: &PluginCommand) -> Result<Exit, Failed> {
 
 #[derive(Debug, Subcommand)]
 pub enum PluginCommand {
-    /// The plugins bundled with this binary.
+    /// List the built-in plugins.
     List(list::ListArgs),
-    /// Find plugins that others have published, and bundled ones.
+    /// Search published and built-in plugins.
     Search(search::SearchArgs),
-    /// What a plugin is: identity, world, interfaces, configuration.
+    /// Show a plugin's identity, world, interfaces and configuration.
     Inspect(inspect::InspectArgs),
-    /// Try a plugin out: find what a run would complain about, without a server.
+    /// Test a plugin without a server, to find problems before a run.
     Test(test::TestArgs),
-    /// Start a plugin project: a folder that builds as it is.
+    /// Create a plugin project that is ready to build.
     New(new::NewArgs),
-    /// Make a plugin of the core module that a compiler of C or Go wrote.
+    /// Convert a core WebAssembly module from a C or Go compiler into a plugin component.
     Component(component::ComponentArgs),
-    /// Fetch a plugin from a registry, to use it without a network later or to keep it as a file.
+    /// Download a plugin from a registry, for offline use or to save it as a file.
     Pull(share::PullArgs),
-    /// Write a plugin into a registry, where others can name it.
+    /// Publish a plugin to a registry.
     Push(share::PushArgs),
-    /// Write down what the plugins of a profile are now: other bytes under the same name are refused from then on.
+    /// Pin the plugins of a profile by digest; a plugin whose content has changed is then rejected.
     Lock(share::LockArgs),
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum Format {
-    /// For people.
+    /// Human-readable text.
     #[default]
     Text,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
 }
 

@@ -1,4 +1,4 @@
-//! Flags about Prometheus, for `run`, `bench` and `audit`.
+//! Prometheus flags shared by `run`, `bench` and `audit`.
 
 use std::path::PathBuf;
 
@@ -9,15 +9,15 @@ use crate::{
     servers::prometheus::{Access, Queries, Source},
 };
 
-/// Which Prometheus, and what to ask.
+/// The Prometheus server and the queries to run.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Prometheus")]
 pub struct PrometheusArgs {
-    /// Prometheus server to query. For `run`, the time window is the run itself; a benchmark may ask it, too.
+    /// Prometheus server to query. For `run`, the time window is the run itself; benchmarks may also query the server.
     #[arg(long, value_name = "URL")]
     pub prometheus: Option<String>,
-    /// Queries with limits, YAML (see examples/queries), an input of perfscale-audit, or an alert or metrics profile of
-    /// kube-burner.
+    /// Queries and their thresholds: a YAML file (see examples/queries), a perfscale-audit input file, or a kube-burner
+    /// alert or metrics profile.
     #[arg(long, value_name = "FILE", requires = "prometheus")]
     pub queries: Option<PathBuf>,
     /// File with a bearer token for Prometheus.
@@ -31,10 +31,10 @@ pub struct PrometheusArgs {
         conflicts_with = "prometheus_token_file"
     )]
     pub prometheus_basic_auth_file: Option<PathBuf>,
-    /// Certificates to trust for Prometheus, PEM [default: the machine's].
+    /// CA certificates for Prometheus, in PEM format [default: the system's trust store].
     #[arg(long, value_name = "FILE", requires = "prometheus")]
     pub prometheus_ca_file: Option<PathBuf>,
-    /// Do not verify Prometheus' certificate.
+    /// Skip verification of the Prometheus server's TLS certificate.
     #[arg(long, requires = "prometheus")]
     pub prometheus_insecure_skip_tls_verify: bool,
 }
@@ -50,7 +50,7 @@ impl PrometheusArgs {
         })
     }
 
-    /// None without `--prometheus`. Without `--queries` only benchmarks have queries.
+    /// Returns `None` without `--prometheus`. Without `--queries`, only benchmarks run queries.
     pub fn source(&self) -> Result<Option<Source>, Failed> {
         let Some(access) = self.access() else {
             return Ok(None);

@@ -1,4 +1,4 @@
-//! Which reports are meant by files and folders on the command line.
+//! Expands file and directory arguments into report paths.
 
 use std::{
     io,
@@ -9,7 +9,7 @@ use anyhow::Context as _;
 
 use crate::process::exit::{Exit, Failed, OrExit as _, bail_usage};
 
-/// In the order of the arguments; files of a folder are sorted by name.
+/// Returns the report paths in argument order. The files of a directory are sorted by name.
 pub fn documents(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failed> {
     let mut documents = Vec::with_capacity(given.len());
     for path in given {

@@ -1,4 +1,4 @@
-//! `kperf-host run`: drives the load, or runs the benchmark, that a file or a plugin describes.
+//! `kperf-host run`: runs the load test or benchmark that a file or a plugin defines.
 
 use std::path::PathBuf;
 
@@ -71,13 +71,13 @@ pub fn run(mut args: RunArgs, live: Live) -> Result<Exit, Failed> {
   kperf-host run --plugin pod_startup_latency --sim --threshold 'pod_startup p99 <= 5s'
 ")]
 pub struct RunArgs {
-    /// Run these files, one after another, each as what it is: a load profile, a workload of perfscale-load-generator, a test
-    /// config or suite of ClusterLoader2, a configuration of kube-burner, an audit log of an API server. Of several, each
-    /// adds its name to those of its result files.
+    /// Files to run, in order. The format is detected automatically: a load profile, a perfscale-load-generator
+    /// workload, a ClusterLoader2 test config or suite, a kube-burner configuration, or an API server audit log. With
+    /// several files, each file's name is appended to the names of its result files.
     #[arg(value_name = "FILE", conflicts_with_all = ["plugin", "profile"])]
     pub inputs: Vec<PathBuf>,
-    /// Variables for the templates of FILE: ClusterLoader2's --testoverrides, kube-burner's --user-data. Later files win,
-    /// and --set wins over all. Repeatable.
+    /// File with template variables for FILE, like ClusterLoader2's --testoverrides and kube-burner's --user-data.
+    /// Later files override earlier ones, and --set overrides all. Repeatable.
     #[arg(
         long,
         value_name = "FILE",
@@ -85,19 +85,21 @@ pub struct RunArgs {
         aliases = ["testoverrides", "user-data"]
     )]
     pub variables: Vec<PathBuf>,
-    /// Run this generator or benchmark: a path, or the name of a bundled one (see `plugin list`). What a bundled generator asks
-    /// for has to be there, which is looked up before the load; only a load profile may ask for what is not there.
+    /// Generator or benchmark to run: a path or the name of a built-in plugin (see `plugin list`). The objects that a
+    /// built-in generator requests must exist, which a preflight check verifies; use a load profile to request missing
+    /// objects.
     #[arg(long, value_name = "PLUGIN", conflicts_with = "profile")]
     pub plugin: Option<String>,
-    /// Set one key of the plugin's configuration; VALUE is JSON where it reads as such. Goes on top of
-    /// --config, else of the configuration the plugin uses by itself (see `plugin inspect`). Repeatable.
+    /// Set a key of the plugin's configuration; VALUE is parsed as JSON if possible. Overrides --config, or else the
+    /// plugin's default configuration (see `plugin inspect`). Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE", conflicts_with = "profile")]
     pub sets: Vec<String>,
-    /// Send a log this many times as fast as it was recorded; short for --set speed=FACTOR.
+    /// Replay an audit log at this multiple of its recorded speed; short for --set speed=FACTOR.
     #[arg(long, value_name = "FACTOR", conflicts_with = "profile")]
     pub speed: Option<f64>,
-    /// The plugin's configuration, YAML or JSON; --set goes on top of it. That of a benchmark may have
-    /// `thresholds` and `grants` at its top, which are for the host. A bundled one names files relative to itself; others need --files.
+    /// Plugin configuration file (YAML or JSON); --set overrides it. For a benchmark, the top-level keys `thresholds`
+    /// and `grants` are read by the host. Built-in plugins resolve paths relative to this file; other plugins need
+    /// --files.
     #[arg(
         long,
         value_name = "FILE",
@@ -105,20 +107,20 @@ pub struct RunArgs {
         conflicts_with = "profile"
     )]
     pub config: Option<PathBuf>,
-    /// The same as FILE, but always read as a load profile (kperf's load profiles, and `plugin:` entries).
+    /// Like FILE, but always read as a load profile (kperf's format, plus `plugin:` entries).
     #[arg(long, value_name = "FILE")]
     pub profile: Option<PathBuf>,
-    /// Ignore unknown keys of the profile, with a warning.
+    /// Warn about unknown keys in the profile instead of failing.
     #[arg(long, conflicts_with = "plugin")]
     pub lenient: bool,
-    /// A label of the run, kept in the report. Repeatable.
+    /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
-    /// Memory that one instance of a plugin may use.
+    /// Memory limit of each plugin instance.
     #[arg(long, value_name = "MIB", default_value_t = 256, value_parser = clap::value_parser!(u64).range(1..=4096))]
     pub plugin_memory: u64,
-    /// A limit that decides about the exit code: METRIC [QUANTILE] OP LIMIT, for example
-    /// `response p99 < 1s` or `pod_startup p99 <= 5s`. Goes on top of the profile's. Repeatable.
+    /// Pass/fail threshold that determines the exit code: METRIC [QUANTILE] OP LIMIT, for example `response p99 < 1s`
+    /// or `pod_startup p99 <= 5s`. Applies in addition to the profile's thresholds. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
     #[command(flatten)]
@@ -150,7 +152,7 @@ impl RunArgs {
         }
     }
 
-    /// A load of one generator.
+    /// Builds a profile that runs a single generator.
     fn profile_of(&self, name: &str, generator: &Plugin) -> Result<Profile, Failed> {
         let mut config = self.config.as_deref().map(read_config).transpose()?;
         if !self.sets.is_empty() {

@@ -1,4 +1,4 @@
-//! `kperf-host runner run`: kperf's command with kperf's flags and kperf's output.
+//! `kperf-host runner run`: kperf's command, with compatible flags and output.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -76,34 +76,34 @@ fn pod(args: RunnerPodArgs, live: Live) -> Result<Exit, Failed> {
 
 #[derive(Debug, Subcommand)]
 pub enum RunnerCommand {
-    /// Run a load profile and print kperf's result.
+    /// Run a load profile and print the result in kperf's format.
     Run(Box<RunnerRunArgs>),
-    /// Be one runner of a group: what its pods and processes run.
+    /// Run as one runner of a group; used by the group's pods and processes.
     #[command(hide = true)]
     Pod(Box<RunnerPodArgs>),
 }
 
 #[derive(Debug, Args)]
 pub struct RunnerPodArgs {
-    /// Folder with what the runner is given.
+    /// Directory with the runner's input files.
     #[arg(long, value_name = "DIR")]
     pub from: PathBuf,
-    /// Folder of its own, made if need be.
+    /// Working directory of the runner; created if missing.
     #[arg(long, value_name = "DIR")]
     pub work: PathBuf,
-    /// Where it leaves word: kube:NAMESPACE/GROUP or dir:PATH.
+    /// Where to publish status and results: kube:NAMESPACE/GROUP or dir:PATH.
     #[arg(long, value_name = "PLACE")]
     pub store: Place,
-    /// Its number, from 0.
+    /// Index of the runner, starting at 0.
     #[arg(long, value_name = "N", env = "JOB_COMPLETION_INDEX")]
     pub index: u32,
-    /// Its name, also its user agent.
+    /// Name of the runner, also used as its user agent.
     #[arg(long, value_name = "NAME", default_value = "")]
     pub name: String,
-    /// Where it runs.
+    /// Name of the node that the runner runs on.
     #[arg(long, value_name = "NAME", default_value = "")]
     pub node: String,
-    /// The process that it is for: when that is gone, the runner ends, and removes the folder of its store.
+    /// Parent process to monitor. When it exits, the runner stops and deletes its store directory.
     #[arg(long, value_name = "PID", hide = true)]
     pub parent: Option<u32>,
     #[command(flatten)]
@@ -114,25 +114,25 @@ pub struct RunnerPodArgs {
 
 #[derive(Debug, Args)]
 pub struct RunnerRunArgs {
-    /// Load profile, YAML.
+    /// Load profile (YAML).
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// Ignore unknown keys of the profile, as kperf does, with a warning.
+    /// Ignore unknown keys in the profile, as kperf does, but print a warning.
     #[arg(long)]
     pub lenient: bool,
-    /// File for the result; its folder is made [default: stdout].
+    /// File to write the result to; missing directories are created [default: stdout].
     #[arg(long, value_name = "FILE")]
     pub result: Option<PathBuf>,
-    /// Longest time the load may take; what was measured is in the result.
+    /// Maximum duration of the load; after a timeout, partial results are reported.
     #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
     pub timeout: Option<Duration>,
-    /// Add every latency and every error to the result.
+    /// Include every latency and every error in the result.
     #[arg(long)]
     pub raw_data: bool,
     /// Print one flat report, as kperf did before 0.3.5.
     #[arg(long)]
     pub flat: bool,
-    /// Print errorStats as the object it was until December 2024.
+    /// Print errorStats in the object format that kperf used until December 2024.
     #[arg(long)]
     pub classic_error_stats: bool,
     #[command(flatten)]

@@ -1,4 +1,4 @@
-//! `kperf-host runnergroup` (`rg`): kperf's commands for runner groups, without a server in the cluster.
+//! `kperf-host runnergroup` (`rg`): kperf's runner group commands, without an in-cluster server.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -37,10 +37,10 @@ pub fn run(args: RunnerGroupArgs, live: &Live) -> Result<Exit, Failed> {
     }
 }
 
-/// Flags before the subcommand, as kperf has them.
+/// Flags that may precede the subcommand, as in kperf.
 #[derive(Debug, Args)]
 pub struct RunnerGroupArgs {
-    /// Kubeconfig file, as the flag of the same name after the subcommand.
+    /// Path to the kubeconfig file; same as --kubeconfig after the subcommand.
     #[arg(long = "kubeconfig", id = "group_kubeconfig", value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
     #[command(subcommand)]
@@ -49,21 +49,21 @@ pub struct RunnerGroupArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum RunnerGroupCommand {
-    /// Run the same load from many pods, or from many processes of this machine, started together.
+    /// Run the same load from many pods or local processes, with a synchronised start.
     Run(Box<RunArgs>),
-    /// Say how far runner groups are.
+    /// Show the status of runner groups.
     Status(StatusArgs),
-    /// Merge what the runners reported, and print it.
+    /// Merge the runners' reports and print the result.
     Result(Box<ResultArgs>),
-    /// Remove runner groups and everything of them.
+    /// Delete runner groups and all their objects.
     #[command(alias = "del")]
     Delete(DeleteArgs),
 }
 
-/// Where runner groups are.
+/// The cluster and namespace of the runner groups.
 #[derive(Clone, Debug, Args)]
 pub struct PlaceArgs {
-    /// Namespace of the groups; `rg run` makes it, and `rg delete` removes it with the last of them.
+    /// Namespace of the runner groups; `rg run` creates it, and `rg delete` deletes it with the last group.
     #[arg(long, value_name = "NAME", default_value = NAMESPACE)]
     pub namespace: String,
     #[command(flatten)]
@@ -84,41 +84,41 @@ Examples:
 "
 )]
 pub struct RunArgs {
-    /// A group's file: a path, file:///ABSOLUTE/PATH, or configmap://NAME?namespace=default&specName=spec.
-    /// Repeatable: all groups run at the same time.
+    /// Runner group file: a path, file:///ABSOLUTE/PATH, or configmap://NAME?namespace=default&specName=spec.
+    /// Repeatable: all groups run concurrently.
     #[arg(long = "runnergroup", value_name = "URI", required = true)]
     pub groups: Vec<String>,
-    /// Image with kperf-host for the pods [default: the file's `image`].
+    /// Runner image, containing kperf-host [default: `image` in the group file].
     #[arg(long, value_name = "IMAGE")]
     pub runner_image: Option<String>,
-    /// API Priority and Fairness of the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
+    /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE.
     #[arg(long, value_name = "FLOW", default_value_t = FlowControl::default())]
     pub runner_flowcontrol: FlowControl,
-    /// Labels that nodes must have: KEY=VALUE[,VALUE]. In place of the file's. Repeatable.
+    /// Node affinity of the runners: KEY=VALUE[,VALUE]. Overrides the group file. Repeatable.
     #[arg(long, value_name = "KEY=VALUES", value_parser = super::affinity::key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
-    /// kperf's log level of the runners.
+    /// Log verbosity of the runners, as a kperf log level.
     #[arg(long, value_name = "LEVEL", default_value_t = 2)]
     pub runner_verbosity: u32,
     #[command(flatten)]
     pub grants: GrantArgs,
-    /// How long runners that are ready wait for the others [default: the file's, else 60s].
+    /// Maximum time that ready runners wait for the others [default: from the group file, or 60s].
     #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
     pub ready_timeout: Option<Duration>,
-    /// Seed of every random choice; each runner derives its own [default: drawn].
+    /// Random seed, from which each runner derives its own [default: random].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(..1 << 53))]
     pub seed: Option<u64>,
-    /// Ignore unknown keys of files and profiles, as kperf does, with a warning.
+    /// Ignore unknown keys in group files and profiles, as kperf does, but print a warning.
     #[arg(long)]
     pub lenient: bool,
-    /// Run this many runners of each group as processes of this machine, wait for them and print the result.
+    /// Run this many runners per group as local processes, wait for them, and print the result.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub local: Option<u32>,
-    /// Wait for the result and print it; with --local that is so anyway.
+    /// Wait for the result and print it; implied by --local.
     #[arg(long)]
     pub wait: bool,
-    /// Longest wait, 0 = forever. Groups in a cluster go on after it; with --local runners are stopped then, and report
-    /// what they have.
+    /// Maximum time to wait, 0 = no limit. After the timeout, groups in a cluster keep running; local runners are
+    /// stopped and report partial results.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
@@ -131,10 +131,10 @@ pub struct RunArgs {
 
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// Groups [default: all].
+    /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]
     pub groups: Vec<String>,
-    /// How to print it.
+    /// Output format.
     #[arg(short, long, value_name = "FORMAT", default_value = "table")]
     pub output: ListFormat,
     #[command(flatten)]
@@ -153,13 +153,13 @@ The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 
 the profile was not kept.
 ")]
 pub struct ResultArgs {
-    /// Groups [default: all].
+    /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]
     pub groups: Vec<String>,
-    /// Wait until all runners are over; with --wait=false what there is by now is merged.
+    /// Wait until all runners have finished; with --wait=false, merge the reports that are available now.
     #[arg(long, num_args = 0..=1, default_value_t = true, default_missing_value = "true", value_name = "BOOL", require_equals = true, action = clap::ArgAction::Set)]
     pub wait: bool,
-    /// Longest wait, 0 = forever.
+    /// Maximum time to wait, 0 = no limit.
     #[arg(long, value_name = "TIME", default_value = "1h", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
@@ -170,17 +170,18 @@ pub struct ResultArgs {
 
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
-    /// Groups [default: all].
+    /// Names of the runner groups [default: all].
     #[arg(value_name = "GROUP")]
     pub groups: Vec<String>,
-    /// Longest time for deleting.
+    /// Maximum time for the deletion.
     #[arg(long, value_name = "TIME", default_value = "5m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
     pub place: PlaceArgs,
 }
 
-/// Outputs of one group: `{group}` in a destination becomes its name, and kperf's JSON is flat, as kperf prints it for groups.
+/// Returns the outputs for one group: replaces `{group}` in destinations with its name, and defaults `kperf-json` to
+/// the flat format that kperf prints for groups.
 fn of_group(args: &OutputArgs, group: &str) -> OutputArgs {
     let mut sets = args.output_sets.clone();
     for text in &args.outputs {

@@ -1,4 +1,4 @@
-//! Flags of commands whose load may come from runners: as pods of the cluster, or as processes of this machine.
+//! Flags for commands that can distribute their load across runners: pods in the cluster or local processes.
 
 use std::sync::Arc;
 
@@ -12,28 +12,28 @@ use crate::{
     runner_group::Placement,
 };
 
-/// Where runners run. Without any of these flags the whole load comes from this process.
+/// Runner placement. Without these flags, this process generates all the load.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Runners")]
 pub struct RunnersArgs {
-    /// Send the load from pods of the cluster with this image, which has kperf-host: a runner group, removed at the
-    /// end. Without it the load comes from this process, with as much of everything as the runners have together.
+    /// Generate the load from a runner group in the cluster, using this image, which must contain kperf-host. The group
+    /// is deleted afterwards. Without this flag, this process generates the combined load of all runners.
     #[arg(long, value_name = "IMAGE", value_parser = NonEmptyStringValueParser::new())]
     pub runner_image: Option<String>,
-    /// API Priority and Fairness of the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE
-    /// [default: workload-low:1000]. With --runner-image.
+    /// API Priority and Fairness (APF) settings for the runners' requests: PRIORITY-LEVEL:MATCHING-PRECEDENCE [default:
+    /// workload-low:1000]. Requires --runner-image.
     #[arg(long, value_name = "FLOW")]
     pub runner_flowcontrol: Option<FlowControl>,
-    /// Where runners may run: nodes with one of these labels. Repeatable.
+    /// Node affinity of the runners: run them on nodes with one of these labels. Repeatable.
     #[arg(long, value_name = "KEY=VALUE[,VALUE]", value_parser = affinity::key_values)]
     pub rg_affinity: Vec<(String, Vec<String>)>,
-    /// Send the load from as many processes of this machine as there are runners.
+    /// Generate the load from local processes, one per runner.
     #[arg(long)]
     pub local: bool,
 }
 
 impl RunnersArgs {
-    /// None = the load comes from this process.
+    /// Returns where the runners run. `None` means that this process generates the load.
     pub fn placement(&self, target: &TargetArgs) -> Result<Option<Placement>, Failed> {
         if let Some(problem) = self.contradiction(target) {
             bail_usage!(problem);
@@ -67,7 +67,8 @@ impl RunnersArgs {
     }
 }
 
-/// The target of a load. Local runners may share a simulator, which the flags alone would start anew.
+/// Returns the target of the load. Local runners may share a running simulator, whereas the flags alone would start a
+/// new one.
 pub fn target(
     runners: Option<&Placement>,
     args: &TargetArgs,

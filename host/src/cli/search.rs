@@ -1,4 +1,5 @@
-//! `kperf-host search`: how much can this server take? The bundled benchmark `search` decides; this only tells it what to send.
+//! `kperf-host search`: finds the capacity of a server. The built-in `search` benchmark performs the search; this
+//! module only configures it.
 
 use std::{
     path::{Path, PathBuf},
@@ -62,12 +63,12 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
     benchmark::run(job, benchmark, plugins, live).map(|finished| finished.exit)
 }
 
-/// No step takes longer, with its warm-up and the deletion of its objects.
+/// Upper bound on the duration of a step, including its warm-up and cleanup.
 const LONGEST_STEP: Duration = Duration::from_secs(300);
-/// The same with `--grow`, as virtual nodes have half an hour to become ready.
+/// The same bound with `--grow`, where virtual nodes have 30 minutes to become ready.
 const LONGEST_GROWTH: Duration = Duration::from_secs(2100);
 
-// The help leaves out flags that a search refuses.
+// Hide the load flags that `search` rejects.
 #[derive(Debug, Args)]
 #[command(mut_args(|arg| {
     let is_refused = ["total", "duration", "live"].contains(&arg.get_id().as_str());
@@ -88,52 +89,53 @@ There are as many clients as a rate needs, unless --client says how many. The ex
 nowhere or everywhere, this machine was the limit, or the time was up before the highest rate was known within 10 %.
 ")]
 pub struct SearchArgs {
-    /// What to send: a load profile with one spec, whose rate is replaced. Or the manifest of a pod: then so many are created
-    /// a second.
+    /// Load to send: a load profile with one spec, whose rate is overridden, or a pod manifest, to search for the
+    /// highest pod creation rate.
     #[arg(value_name = "FILE", required_unless_present_any = ["plugin", "grow"])]
     pub file: Option<PathBuf>,
-    /// Find out how many things there may be, not which rate: `nodes` (virtual ones), `watchers` (of all pods), or the manifest
-    /// of an object of any kind, of which more and more copies are made. What is sent keeps its --rate meanwhile.
+    /// Search for the highest count instead of the highest rate: `nodes` (virtual nodes), `watchers` (of all pods), or
+    /// the manifest of any object, of which more and more copies are created. The load runs at a constant --rate
+    /// meanwhile.
     #[arg(long, value_name = "WHAT")]
     pub grow: Option<PathBuf>,
-    /// The condition that each copy has to reach, such as Ready.
+    /// Status condition that each copy must reach, such as Ready.
     #[arg(long, value_name = "TYPE", requires = "grow")]
     pub condition: Option<String>,
-    /// Send what this generator makes: a path, or the name of a bundled one (see `plugin list`).
+    /// Generator that produces the requests: a path or the name of a built-in plugin (see `plugin list`).
     #[arg(long, value_name = "PLUGIN", conflicts_with = "file")]
     pub plugin: Option<String>,
-    /// Set one key of the plugin's configuration. Repeatable.
+    /// Set a key of the plugin's configuration. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE", requires = "plugin")]
     pub sets: Vec<String>,
-    /// The plugin's configuration, YAML or JSON; --set goes on top of it.
+    /// Plugin configuration file (YAML or JSON); --set overrides it.
     #[arg(long, value_name = "FILE", requires = "plugin")]
     pub config: Option<PathBuf>,
-    /// A limit that has to hold, as for `run`, on top of the profile's [default: `response p99 < 1s` and `errors ratio <
-    /// 0.1%`, of pods `pod_startup p99 < 5s`]. Repeatable.
+    /// Threshold that each step must pass, as for `run`, in addition to the profile's thresholds [default:
+    /// `response p99 < 1s` and `errors ratio < 0.1%`; for pods, `pod_startup p99 < 5s`]. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
-    /// Where to begin, in requests or pods a second, or in things with --grow.
+    /// Starting rate, in requests or pods per second; with --grow, the starting count.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0)]
     pub from: f64,
-    /// Highest rate or number to try.
+    /// Highest rate or count to try.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 100_000.0)]
     pub to: f64,
-    /// How exact the answer has to be, in per cent.
+    /// Required precision of the result, in per cent.
     #[arg(long, value_name = "PERCENT", default_value_t = 3.0)]
     pub precision: f64,
-    /// Least length of a step.
+    /// Minimum duration of a step.
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = super::seconds_or_duration)]
     pub step: Duration,
-    /// Longest time for all of it: no step begins that would not end in time.
+    /// Maximum duration of the search; a step starts only if it is expected to finish in time.
     #[arg(long, value_name = "TIME", value_parser = super::seconds_or_duration)]
     pub timeout: Option<Duration>,
-    /// So many runners share the load; with --local or --runner-image.
+    /// Number of runners that share the load; requires --local or --runner-image.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub runners: u32,
-    /// Say what would be done, and do nothing.
+    /// Print the plan without running it.
     #[arg(long)]
     pub dry_run: bool,
-    /// A label of the run, kept in the report. Repeatable.
+    /// Label to record in the report. Repeatable.
     #[arg(long = "label", value_name = "KEY=VALUE")]
     pub labels: Vec<String>,
     #[command(flatten)]
@@ -152,16 +154,16 @@ pub struct SearchArgs {
     pub output: OutputArgs,
 }
 
-/// What a search does at higher and higher rates.
+/// The workload that a search runs at increasing rates.
 enum What {
     /// A load profile as JSON.
     Requests(Value),
-    /// The manifest of a pod.
+    /// A pod manifest.
     Pods(Value),
 }
 
 impl SearchArgs {
-    /// Refuses flags for what a search decides itself.
+    /// Rejects load flags for values that the search controls.
     fn check_load(&self) -> anyhow::Result<()> {
         let load = &self.load;
         ensure!(
@@ -183,9 +185,9 @@ impl SearchArgs {
         Ok(())
     }
 
-    /// The configuration of the plugin `search`.
+    /// Builds the configuration of the `search` plugin.
     fn search_config(&self, plugins: &mut Plugins, live: &Live) -> Result<Value, Failed> {
-        // Limits that cannot be read are told before a file or plugin is looked at.
+        // Report invalid thresholds before loading any file or plugin.
         thresholds("--threshold", &self.thresholds)?;
         let (what, mut limits) = if self.file.is_none() && self.plugin.is_none() {
             if let Some(flag) = self.load.given() {
@@ -218,7 +220,7 @@ impl SearchArgs {
         Ok(config)
     }
 
-    /// The plugin's configuration for the objects whose number grows.
+    /// Builds the plugin's `grow` configuration.
     fn grown(&self, grow: &Path) -> Result<Value, Failed> {
         let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
         if !is_object && self.condition.is_some() {
@@ -243,7 +245,7 @@ impl SearchArgs {
         Ok(json!({"objects": {"manifest": manifest, "condition": self.condition}}))
     }
 
-    /// What is done, and the limits of its profile.
+    /// Returns the workload and the thresholds of its profile.
     fn what(&self, plugins: &mut Plugins, live: &Live) -> Result<(What, Vec<String>), Failed> {
         let mut profile = if let Some(name) = &self.plugin {
             let plugin = plugins
@@ -270,7 +272,7 @@ impl SearchArgs {
             }
             job::read_profile(path, false, live)?
         };
-        // Errors of the profile name its lines here, and could not in the plugin.
+        // Validate the profile here, because errors from the plugin cannot include line numbers.
         job::check_profile(&profile, plugins)?;
         profile.flags = self.load.spec();
         let resolved = profile.resolve().or_exit(Exit::Usage)?;

@@ -1,4 +1,4 @@
-//! Flags about the server's own numbers.
+//! Flags that control scraping of API server metrics.
 
 use std::time::Duration;
 
@@ -9,31 +9,31 @@ use crate::{
     servers::ServerMetrics,
 };
 
-/// A longer interval would see no more than both ends of a run.
+/// Maximum scrape interval. A longer interval would only scrape at the start and end of a run.
 const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 
-/// Flags about the server's own numbers.
+/// Flags for API server metrics.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Server")]
 pub struct ServerArgs {
-    /// When to ask every API server instance for its own numbers (cores, CPU, memory, requests and their times,
-    /// rejections, etcd): one GET of /metrics each. `ends` is before the first phase and after the last one
-    /// [default: ends, without a warning where the server does not show them].
+    /// When to scrape /metrics from each API server instance (cores, CPU, memory, request counts and latency,
+    /// rejections, etcd). `ends` scrapes before the first phase and after the last [default: ends, without a warning if
+    /// the server does not expose its metrics].
     #[arg(long, value_name = "WHEN")]
     pub server_metrics: Option<When>,
-    /// Ask again and again during the run as well, at most ten times a second; a line each on stderr.
+    /// Also scrape at this interval during the run, at most ten times per second. Each scrape prints a line on stderr.
     #[arg(long, value_name = "TIME", value_parser = interval)]
     pub server_metrics_interval: Option<Duration>,
 }
 
-/// When to ask.
+/// When to scrape server metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum When {
-    /// Never.
+    /// Never scrape.
     Off,
-    /// Before and after.
+    /// Scrape before and after the run.
     Ends,
-    /// Every second as well.
+    /// Also scrape every second during the run.
     Intervals,
 }
 

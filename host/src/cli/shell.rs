@@ -1,4 +1,5 @@
-//! `kperf-host completions` and `kperf-host man`: made from the commands themselves, so they cannot be out of date.
+//! `kperf-host completions` and `kperf-host man`. Both are generated from the clap definitions, so they cannot be out
+//! of date.
 
 use std::path::{Path, PathBuf};
 
@@ -12,19 +13,19 @@ use crate::{
     terminal,
 };
 
-/// Prints the completions of a shell.
+/// Prints the completion script for a shell.
 pub fn completions(args: &CompletionsArgs) -> Result<Exit, Failed> {
-    // Generators panic when they cannot write, so they write into memory.
+    // The generators panic on write errors, so write to a buffer.
     let mut text = Vec::new();
     clap_complete::generate(args.shell, &mut Cli::command(), "kperf-host", &mut text);
     terminal::write_data(text)?;
     Ok(Exit::Success)
 }
 
-/// Prints or writes the manual.
+/// Prints the main man page, or writes all man pages to a directory.
 pub fn man(args: &ManArgs) -> Result<Exit, Failed> {
     let mut whole = Cli::command();
-    // Subcommands get the help of their parents' global flags, and their whole names.
+    // Building propagates global flags and full command names to the subcommands.
     whole.build();
     let Some(folder) = &args.folder else {
         terminal::write_data(page(&whole).or_exit(Exit::Failure)?)?;
@@ -44,7 +45,7 @@ pub fn man(args: &ManArgs) -> Result<Exit, Failed> {
   kperf-host completions fish > ~/.config/fish/completions/kperf-host.fish
 ")]
 pub struct CompletionsArgs {
-    /// The shell they are for.
+    /// Shell to generate completions for.
     #[arg(value_name = "SHELL")]
     pub shell: Shell,
 }
@@ -55,12 +56,13 @@ pub struct CompletionsArgs {
   kperf-host man ~/.local/share/man/man1
 ")]
 pub struct ManArgs {
-    /// Write a page for each command into this folder, which is made; without it the first page goes to standard output.
+    /// Write a man page for each command to this directory, creating it if needed. If omitted, the main page is printed
+    /// to standard output.
     #[arg(value_name = "FOLDER")]
     pub folder: Option<PathBuf>,
 }
 
-/// Writes the page of a command and those of its subcommands.
+/// Writes the man pages of a command and its subcommands.
 fn pages(command: &Command, folder: &Path) -> anyhow::Result<()> {
     let name = command
         .get_display_name()

@@ -1,4 +1,4 @@
-//! `kperf-host sim`: the in-memory API server as a server of its own.
+//! `kperf-host sim`: runs the simulator as a standalone server.
 
 use std::{net::SocketAddr, path::PathBuf};
 
@@ -43,7 +43,7 @@ pub fn run(args: &SimArgs) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
-/// A simulator by two flags, each with its name for messages.
+/// Builds the simulator configuration from two `(flag name, value)` pairs. The names appear in error messages.
 pub(super) fn config(objects: (&str, &str), faults: (&str, &str)) -> anyhow::Result<SimConfig> {
     let seed_objects = objects.1.parse();
     let parsed_faults = faults.1.parse();
@@ -88,28 +88,28 @@ fn help() -> String {
 #[derive(Debug, Args)]
 #[command(after_long_help = help())]
 pub struct SimArgs {
-    /// Address to listen on; port 0 takes a free one.
+    /// Address to listen on; port 0 selects a free port.
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:6443")]
     pub listen: SocketAddr,
-    /// Write a kubeconfig for it to this file (mode 0600).
+    /// Write a kubeconfig for the simulator to this file (mode 0600).
     #[arg(long, value_name = "FILE")]
     pub kubeconfig: Option<PathBuf>,
-    /// Append all requests to this file, as an API server's audit log with their bodies, for `run FILE`.
+    /// Append all requests and their bodies to this file, as an API server audit log that `run FILE` can replay.
     #[arg(long, value_name = "FILE")]
     pub audit_log: Option<PathBuf>,
-    /// Objects to begin with: nodes=10,namespaces=4,pods=250,configmaps=100 (the default).
+    /// Initial objects; the default is nodes=10,namespaces=4,pods=250,configmaps=100.
     #[arg(long, value_name = "OBJECTS", default_value = "")]
     pub objects: String,
     /// Faults to inject, for example latency=5ms,429=0.1:1s,goaway=50.
     #[arg(long, value_name = "FAULTS", default_value = "")]
     pub faults: String,
-    /// Release of Kubernetes that it reports, and whose defaults it has [default: 1.36.3].
+    /// Kubernetes version that the simulator reports and whose defaults it uses [default: 1.36.3].
     #[arg(long, value_name = "VERSION")]
     pub kubernetes_version: Option<Version>,
-    /// Threads that serve.
+    /// Number of server threads.
     #[arg(long, value_name = "N")]
     pub threads: Option<usize>,
-    /// Streams a client may have open on one HTTP/2 connection.
+    /// Maximum number of concurrent streams per HTTP/2 connection.
     #[arg(long, value_name = "N")]
     pub max_concurrent_streams: Option<u32>,
 }

@@ -1,4 +1,4 @@
-//! What a command found out, on standard output: as text for people, as JSON or YAML for programs.
+//! Prints command output on stdout, as a human-readable table or as JSON or YAML.
 
 use clap::ValueEnum;
 use kperf_text::Page;
@@ -11,16 +11,16 @@ use crate::{
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub enum ListFormat {
-    /// For people.
+    /// Human-readable table.
     #[default]
     Table,
-    /// For programs.
+    /// Machine-readable JSON.
     Json,
-    /// The same.
+    /// Machine-readable YAML.
     Yaml,
 }
 
-/// Prints `text` as a table, `data` as JSON or YAML.
+/// Prints `text` for the table format, or `data` for JSON and YAML.
 pub fn print(format: ListFormat, data: &Value, text: &str) -> Result<(), Failed> {
     match format {
         ListFormat::Table => terminal::print(text, false),
@@ -31,7 +31,7 @@ pub fn print(format: ListFormat, data: &Value, text: &str) -> Result<(), Failed>
     }
 }
 
-/// A list as columns, each as wide as its widest cell.
+/// Renders rows as aligned columns, each as wide as its widest cell.
 pub fn table(columns: &[&str], rows: &[Vec<String>]) -> String {
     let mut widths: Vec<usize> = columns
         .iter()

@@ -1,4 +1,4 @@
-//! Flags that say where the load goes.
+//! Flags that select the target API server.
 
 use std::{
     ffi::OsString,
@@ -22,36 +22,36 @@ use crate::{
     terminal::warn,
 };
 
-/// Targets that take none of the flags of `--server`.
+/// Target flags that conflict with the `--server` options.
 const NOT_SERVER: [&str; 4] = ["kubeconfig", "context", "in_cluster", "sim"];
 
-/// Targets that take none of the flags of `--sim`.
+/// Target flags that conflict with the `--sim` options.
 const NOT_SIM: [&str; 4] = ["kubeconfig", "context", "in_cluster", "server"];
 
-/// Where the load goes.
+/// The target API server.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Target")]
 pub struct TargetArgs {
-    /// Kubeconfig file [default: $KUBECONFIG, then ~/.kube/config, then the pod's service account].
-    // Clap's own parser refuses an empty path, which means the pod's service account to kperf.
+    /// Path to the kubeconfig file [default: $KUBECONFIG, then ~/.kube/config, then the pod's service account].
+    // Clap's default parser rejects an empty path, which in kperf selects the pod's service account.
     #[arg(long, value_name = "FILE", value_parser = OsStringValueParser::new().map(PathBuf::from))]
     pub kubeconfig: Option<PathBuf>,
-    /// Context of the kubeconfig [default: its current context].
+    /// Kubeconfig context to use [default: the current context].
     #[arg(long, value_name = "NAME")]
     pub context: Option<String>,
     /// Use the pod's service account.
     #[arg(long, conflicts_with_all = ["kubeconfig", "context", "server", "sim"])]
     pub in_cluster: bool,
-    /// URL of the API server, in place of a kubeconfig.
+    /// URL of the API server, instead of a kubeconfig.
     #[arg(long, value_name = "URL", conflicts_with_all = ["kubeconfig", "context", "sim"])]
     pub server: Option<String>,
-    // Clap drops `requires = "server"` when another target rules `server` out, so each flag of --server
-    // names the other targets itself: no flag is ever taken and ignored.
+    // Clap ignores `requires = "server"` when another flag conflicts with `server`. Each `--server` option therefore
+    // lists the conflicts itself, so that no flag is accepted and silently ignored.
     /// Bearer token for --server [default: $KPERF_TOKEN, unless --token-file is given].
-    // Not clap's `env`: with the variable set, --server would be demanded and --token-file refused.
+    // Do not use clap's `env`: if the variable were set, clap would require --server and reject --token-file.
     #[arg(long, value_name = "TOKEN", requires = "server", conflicts_with_all = NOT_SERVER)]
     pub token: Option<String>,
-    /// File with the bearer token for --server; read again when it changes.
+    /// File with the bearer token for --server; reloaded when it changes.
     #[arg(
         long,
         value_name = "FILE",
@@ -60,10 +60,10 @@ pub struct TargetArgs {
         conflicts_with = "token"
     )]
     pub token_file: Option<PathBuf>,
-    /// Certificates to trust for --server, PEM.
+    /// CA certificates for --server, in PEM format.
     #[arg(long, value_name = "FILE", requires = "server", conflicts_with_all = NOT_SERVER)]
     pub ca_file: Option<PathBuf>,
-    /// Client certificate for --server, PEM.
+    /// Client certificate for --server, in PEM format.
     #[arg(
         long,
         value_name = "FILE",
@@ -72,7 +72,7 @@ pub struct TargetArgs {
         conflicts_with_all = NOT_SERVER
     )]
     pub client_certificate: Option<PathBuf>,
-    /// Key of the client certificate, PEM.
+    /// Private key of the client certificate, in PEM format.
     #[arg(
         long,
         value_name = "FILE",
@@ -81,18 +81,19 @@ pub struct TargetArgs {
         conflicts_with_all = NOT_SERVER
     )]
     pub client_key: Option<PathBuf>,
-    /// Do not verify the server's certificate.
+    /// Skip verification of the server's TLS certificate.
     #[arg(long, requires = "server", conflicts_with_all = NOT_SERVER)]
     pub insecure_skip_tls_verify: bool,
-    /// Start the in-memory API server in this process and use it. Optional value:
-    /// comma-separated counts, for example nodes=10,namespaces=4,pods=250,configmaps=100 (the default;
-    /// pods and configmaps are per namespace).
+    /// Run against the simulator, an in-memory API server in this process. The optional value is a comma-separated list
+    /// of object counts; the default is nodes=10,namespaces=4,pods=250,configmaps=100 (pods and configmaps are per
+    /// namespace).
     #[arg(long, value_name = "OBJECTS", num_args = 0..=1, require_equals = true, default_missing_value = "", conflicts_with_all = ["kubeconfig", "context"])]
     pub sim: Option<String>,
-    /// Faults of --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
+    /// Faults to inject with --sim, for example latency=5ms,stall=1s@3s,429=0.1:1s,goaway=50 (see `sim --help`).
     #[arg(long, value_name = "FAULTS", requires = "sim", conflicts_with_all = NOT_SIM)]
     pub sim_faults: Option<String>,
-    /// Skip the countdown that a terminal shows before a run modifies or deletes existing objects in the current context.
+    /// Skip the countdown that is shown on a terminal before a run modifies or deletes existing objects in the current
+    /// context.
     #[arg(long)]
     pub yes: bool,
     /// Use the context even if it matches a glob in $KPERF_PROTECTED_CONTEXTS (comma-separated).
@@ -104,7 +105,7 @@ pub struct TargetArgs {
 }
 
 impl TargetArgs {
-    /// True if a flag says where.
+    /// Returns true if a flag selects the target explicitly.
     pub fn is_given(&self) -> bool {
         self.kubeconfig.is_some()
             || self.context.is_some()
@@ -113,7 +114,7 @@ impl TargetArgs {
             || self.sim.is_some()
     }
 
-    /// Warns, once, of a token among the flags.
+    /// Returns the selected target. Warns once if a token was passed on the command line.
     pub fn choice(&self) -> anyhow::Result<TargetChoice> {
         static WARNED: Once = Once::new();
         if self.token.is_some() {
@@ -126,7 +127,7 @@ impl TargetArgs {
         self.choice_with(std::env::var("KPERF_TOKEN").ok())
     }
 
-    /// As [`Self::choice`]. A dry run needs no cluster, and falls back to the simulator.
+    /// Like [`Self::choice`], but a dry run needs no cluster and falls back to the simulator.
     pub fn choice_for(&self, is_dry_run: bool) -> Result<TargetChoice, Failed> {
         if !is_dry_run || self.is_given() {
             return self.choice().or_exit(Exit::Usage);
@@ -135,14 +136,15 @@ impl TargetArgs {
         Ok(implicit.unwrap_or_else(|| TargetChoice::Sim(Box::default())))
     }
 
-    /// kperf also takes `--kubeconfig` before its subcommands. The flag after them wins.
+    /// Applies a `--kubeconfig` that preceded the subcommand, as kperf allows. A flag after the subcommand takes
+    /// precedence.
     pub fn default_kubeconfig(&mut self, before: Option<PathBuf>) {
         if self.kubeconfig.is_none() && self.server.is_none() {
             self.kubeconfig = before;
         }
     }
 
-    /// To kperf's runner, an empty `--kubeconfig` means the pod's service account.
+    /// Treats an empty `--kubeconfig` as `--in-cluster`, as kperf's runner does.
     pub fn empty_kubeconfig_is_in_cluster(&mut self) {
         if self.kubeconfig.as_deref().is_some_and(is_empty) {
             self.kubeconfig = None;
@@ -150,7 +152,7 @@ impl TargetArgs {
         }
     }
 
-    /// The same target for runners on this machine.
+    /// Returns the same target in the form that local runner processes need.
     pub fn for_local_runners(&self) -> Result<LocalTarget, Failed> {
         let choice = self.choice().or_exit(Exit::Usage)?;
         let mut arguments: Vec<OsString> = Vec::new();
@@ -180,13 +182,13 @@ impl TargetArgs {
                 arguments.push(flag.into());
             }
         }
-        // Other users can read the arguments of a process, and not its environment.
+        // Pass the token in the environment: other users can read a process's arguments, but not its environment.
         let token = self.token.iter();
         let environment = token.map(|token| ("KPERF_TOKEN", token.into())).collect();
         LocalTarget::new(choice, arguments, environment)
     }
 
-    /// [`Self::choice`] with the token of the environment, which only `--server` takes.
+    /// Like [`Self::choice`], with the value of `KPERF_TOKEN` as a parameter. Only `--server` uses that token.
     fn choice_with(&self, token_of_environment: Option<String>) -> anyhow::Result<TargetChoice> {
         if self.kubeconfig.as_deref().is_some_and(is_empty) {
             bail!(
@@ -222,7 +224,8 @@ impl TargetArgs {
             }));
         }
         if self.in_cluster {
-            // Clap refuses `--in-cluster --context`, but does not know that an empty --kubeconfig means the same.
+            // Clap rejects `--in-cluster --context`, but does not know that an empty --kubeconfig also means
+            // in-cluster.
             if let Some(context) = &self.context {
                 let flag = kperf_text::flag("--context", context);
                 bail!("{flag}: a pod's service account has no contexts");

@@ -1,4 +1,5 @@
-//! Usage errors quote the command line, on which the URL of an output may contain a secret.
+//! Command-line parsing and usage errors. Usage errors quote the command line, so URLs in them are redacted: an output
+//! URL may contain a secret.
 
 use std::ffi::OsString;
 
@@ -7,11 +8,11 @@ use clap::Parser as _;
 use super::{Cli, words::as_clap_reads};
 use crate::{process::exit::Exit, terminal};
 
-/// Parses the command line. Prints the help or the usage error, and returns the exit code, if there is nothing to run.
+/// Parses the command line. If there is nothing to run, prints the help or the usage error and returns the exit code.
 pub fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, Exit> {
     let arguments = as_clap_reads(arguments);
     if let Some(name) = exporter_with_detached_url(&arguments) {
-        // The URL would be taken for an input file, whose name appears in many messages.
+        // The URL would be treated as an input file, whose name appears in many messages.
         let flag = kperf_text::flag("--output", format!("{}=URL", redact_urls(name)));
         terminal::say(format_args!(
             "error: join the exporter and its URL with `=`: {flag}"
@@ -28,7 +29,7 @@ pub(super) fn print(error: &clap::Error) -> Exit {
     if error.use_stderr() && redacted != text {
         terminal::print(&redacted, true).ok();
     } else {
-        // A reader that closed the pipe is no failure.
+        // Ignore write errors: the reader may have closed the pipe.
         error.print().ok();
     }
     if error.use_stderr() {

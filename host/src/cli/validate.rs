@@ -1,4 +1,4 @@
-//! `kperf-host validate`: checks files without a cluster, each as what it is.
+//! `kperf-host validate`: validates files without a cluster. The file format is detected automatically.
 
 use std::path::{Path, PathBuf};
 
@@ -28,7 +28,7 @@ pub fn run(args: &ValidateArgs, live: &Live) -> Result<Exit, Failed> {
     for file in &args.files {
         match validate(file, args, &mut plugins, live) {
             Ok(what) => live.say(&format!("{}: valid, {what}", file.display())),
-            // All files are checked, also after an invalid one.
+            // Continue with the remaining files after an invalid file.
             Err(failed) if args.files.len() > 1 => {
                 live.say(&format!("{}: {failed}", file.display()));
                 invalid = Some(failed.exit);
@@ -39,7 +39,7 @@ pub fn run(args: &ValidateArgs, live: &Live) -> Result<Exit, Failed> {
     Ok(invalid.unwrap_or(Exit::Success))
 }
 
-/// Returns what the file is, in words.
+/// Validates a file and returns a short description of it.
 fn validate(
     file: &Path,
     args: &ValidateArgs,
@@ -80,14 +80,14 @@ fn runner_group(
 ) -> Result<String, Failed> {
     let mut group = profile::read_group(file, lenient).or_exit(Exit::Usage)?;
     live.warn_all(&group.warnings);
-    // Flags of `rg run` may add the image and grants; `check` warns about missing grants.
+    // `rg run` flags may supply the image and grants later; `check_profile` warns about missing grants.
     let options = GroupOptions {
         image: Some(group.image.clone().unwrap_or_else(|| "image".to_owned())),
         is_simulator: true,
         ..GroupOptions::default()
     };
     prepare(group.clone(), "group", options, plugins)?.in_namespace("default")?;
-    // Runners have none of this machine's files.
+    // Runners cannot access local files.
     group.profile.files = Some(Files::none());
     check(&group.profile, plugins, live)?;
     Ok(format!(
@@ -117,7 +117,7 @@ fn load_profile(
 ) -> Result<String, Failed> {
     let profile = read_profile(file, args.lenient, live)?;
     let resolved = check(&profile, plugins, live)?;
-    // No error, because the command of the run may have queries.
+    // Only warn, because the `run` command line may add queries.
     if let Err(error) = job::check_measured(&job::thresholds(&profile)?) {
         let place = profile.place("thresholds");
         live.warn(format!(
@@ -134,7 +134,8 @@ fn load_profile(
     ))
 }
 
-/// Checks a profile as a run does before it connects. A missing grant is a warning, as the command of the run may have it.
+/// Runs the checks that a run performs before connecting. A missing grant is only a warning, because the `run` command
+/// line may add it.
 fn check(profile: &Profile, plugins: &mut Plugins, live: &Live) -> Result<Resolved, Failed> {
     let (resolved, specs) = job::check_profile(profile, plugins)?;
     live.warn_all(&resolved.warnings);
@@ -147,19 +148,19 @@ fn check(profile: &Profile, plugins: &mut Plugins, live: &Live) -> Result<Resolv
 
 #[derive(Debug, Args)]
 pub struct ValidateArgs {
-    /// Files of any kind that `run`, `rg run` and `audit` take. Of a workload it is said what it would do.
+    /// Files in any format that `run`, `rg run` or `audit` accepts. For a workload, the plan is printed too.
     #[arg(required = true, value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Variables for the templates of a workload, as `run` takes them. Repeatable.
+    /// File with template variables for a workload, as for `run`. Repeatable.
     #[arg(long, value_name = "FILE", aliases = ["testoverrides", "user-data"])]
     pub variables: Vec<PathBuf>,
-    /// Set a variable or a value of a workload, as `run` does. Repeatable.
+    /// Set a variable or value of a workload, as for `run`. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// Ignore unknown keys of profiles, with a warning.
+    /// Warn about unknown keys in profiles instead of failing.
     #[arg(long)]
     pub lenient: bool,
-    /// Print a profile in its normal form, defaults filled in.
+    /// Print each profile in normalised form, with defaults filled in.
     #[arg(long)]
     pub show: bool,
 }

@@ -1,4 +1,4 @@
-//! `kperf-host virtualcluster nodepool`: pools of virtual nodes, with kperf's flags.
+//! `kperf-host virtualcluster nodepool`: manages pools of virtual nodes, with kperf's flags.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -37,18 +37,18 @@ pub fn run(command: VcCommand, live: &Live) -> Result<Exit, Failed> {
     }
 }
 
-/// Keeps a typing error in `--nodes` from filling the memory.
+/// Prevents a typo in `--nodes` from exhausting memory.
 const MAX_POOLS: u32 = 10_000;
 
 #[derive(Debug, Subcommand)]
 pub enum VcCommand {
-    /// Pools of virtual nodes, which KWOK plays.
+    /// Manage pools of virtual nodes, simulated by KWOK.
     Nodepool(NodepoolArgs),
 }
 
 #[derive(Debug, Args)]
 pub struct NodepoolArgs {
-    /// kperf takes this flag here, too.
+    /// Path to the kubeconfig file; accepted here for compatibility with kperf.
     #[arg(long, value_name = "FILE", hide = true)]
     pub kubeconfig: Option<PathBuf>,
     #[command(subcommand)]
@@ -57,51 +57,51 @@ pub struct NodepoolArgs {
 
 #[derive(Debug, Subcommand)]
 pub enum NodepoolCommand {
-    /// Make a pool, or complete it, and wait until all its nodes are ready.
+    /// Create a pool, or add its missing nodes, and wait until all nodes are ready.
     Add(Box<AddArgs>),
-    /// Make as many pools PREFIX-<i> as the nodes take.
+    /// Create the nodes in batches, as pools named PREFIX-<i>.
     BatchAdd(Box<BatchAddArgs>),
-    /// Remove a pool: its nodes, the pods on them and the controllers of the nodes.
+    /// Delete a pool, including its nodes, their pods and their controllers.
     #[command(visible_alias = "del")]
     Delete(DeleteArgs),
-    /// Show all pools, and how many of their nodes are ready.
+    /// List all pools and their number of ready nodes.
     List(ListArgs),
 }
 
-/// What nodes are like.
+/// Size and properties of a pool.
 #[derive(Debug, Args)]
 pub struct ShapeArgs {
-    /// How many nodes.
+    /// Number of nodes.
     #[arg(long, value_name = "N", default_value_t = 10)]
     pub nodes: u32,
-    /// CPUs of each.
+    /// CPUs per node.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub cpu: u32,
-    /// Memory of each, GiB.
+    /// Memory per node, in GiB.
     #[arg(long, value_name = "GIB", default_value_t = 16)]
     pub memory: u32,
-    /// Pods each takes.
+    /// Maximum number of pods per node.
     #[arg(long, value_name = "N", default_value_t = 110)]
     pub max_pods: u32,
-    /// Where controllers may run: nodes whose label KEY is one of the values; repeatable.
+    /// Node affinity of the KWOK controllers: run them on nodes whose label KEY has one of the values. Repeatable.
     #[arg(long, value_name = "KEY=V[,V]", value_parser = super::affinity::key_values)]
     pub affinity: Vec<(String, Vec<String>)>,
-    /// One more label of the nodes; repeatable, or separated by commas.
+    /// Additional label for the virtual nodes. Repeatable or comma-separated.
     #[arg(long, value_name = "KEY=VALUE", value_delimiter = ',', value_parser = super::affinity::key_value)]
     pub node_labels: Vec<(String, String)>,
-    /// The providerID of every node, for clouds that delete nodes they do not know.
+    /// providerID to set on every node, for cloud providers that delete unknown nodes.
     #[arg(long, value_name = "ID", default_value = "", hide = true)]
     pub shared_provider_id: String,
-    /// Image of the controllers.
+    /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
     pub kwok_image: String,
-    /// Most nodes that one controller plays.
+    /// Maximum number of nodes per KWOK controller.
     #[arg(long, value_name = "N", default_value_t = NODES_PER_CONTROLLER)]
     pub nodes_per_controller: u32,
-    /// Nodes created a second, 0 = as fast as the server answers.
+    /// Nodes to create per second, 0 = unlimited.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 100.0, allow_negative_numbers = true, value_parser = super::rate)]
     pub qps: f64,
-    /// Longest time until all nodes are ready.
+    /// Maximum time to wait for all nodes to become ready.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
 }
@@ -116,7 +116,7 @@ Pods run there that tolerate the taint kperf.io/nodepool, best with node affinit
 A pool that is there already in the same shape is completed; one of another shape is an error.
 ")]
 pub struct AddArgs {
-    /// Name of the pool; its nodes are NAME-<i>.
+    /// Name of the pool; its nodes are named NAME-<i>.
     pub name: String,
     #[command(flatten)]
     pub shape: ShapeArgs,
@@ -126,9 +126,9 @@ pub struct AddArgs {
 
 #[derive(Debug, Args)]
 pub struct BatchAddArgs {
-    /// Beginning of the pools' names.
+    /// Prefix of the pool names.
     pub prefix: String,
-    /// Most nodes in a pool.
+    /// Maximum number of nodes per pool.
     #[arg(long, value_name = "N", default_value_t = 300, value_parser = clap::value_parser!(u32).range(1..))]
     pub batch_size: u32,
     #[command(flatten)]
@@ -139,10 +139,10 @@ pub struct BatchAddArgs {
 
 #[derive(Debug, Args)]
 pub struct DeleteArgs {
-    /// Names of pools.
+    /// Names of the pools to delete.
     #[arg(required = true, value_name = "NAME")]
     pub names: Vec<String>,
-    /// Longest time until each is gone.
+    /// Maximum time to wait for each pool to be deleted.
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
     #[command(flatten)]
@@ -151,7 +151,7 @@ pub struct DeleteArgs {
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// How to print it.
+    /// Output format.
     #[arg(long, short, value_name = "FORMAT", default_value = "table")]
     pub output: ListFormat,
     #[command(flatten)]
@@ -175,7 +175,7 @@ impl ShapeArgs {
     }
 }
 
-/// Pools of at most `size` nodes, with as many nodes together as asked for.
+/// Splits the requested nodes into pools of at most `size` nodes.
 fn batches(prefix: &str, size: u32, shape: &ShapeArgs) -> anyhow::Result<Vec<PoolSpec>> {
     let pools = shape.nodes.div_ceil(size).max(1);
     ensure!(

@@ -1,6 +1,7 @@
-//! `kperf-host warmup`: warms up a managed control plane, so that it has scaled before you measure.
+//! `kperf-host warmup`: warms up a managed control plane so that it scales up before a measurement.
 //!
-//! It asks the API servers for their cores; where they are too few, it runs the benchmark `warmup` and asks again.
+//! The command scrapes the core count of each API server. If there are too few cores, it runs the `warmup` benchmark
+//! and scrapes again.
 
 use std::{
     collections::BTreeMap,
@@ -36,7 +37,7 @@ use crate::{
 pub fn run(args: &WarmupArgs, live: &Live) -> Result<Exit, Failed> {
     let began = Instant::now();
     let runners = args.runners_at.placement(&args.target)?;
-    // Keeps a simulator from the first look at its cores to the last.
+    // Keeps a simulator alive from the first scrape to the last.
     let target = match &runners {
         Some(Placement::Locally(local)) => Arc::clone(local),
         _ => Arc::new(args.target.for_local_runners()?),
@@ -86,40 +87,40 @@ Examples:
 "
 )]
 pub struct WarmupArgs {
-    /// Requests a second of each runner, 0 = closed loop.
+    /// Requests per second per runner, 0 = closed loop.
     #[arg(long, value_name = "PER_SECOND", default_value_t = 20.0, allow_negative_numbers = true, value_parser = super::rate)]
     pub rate: f64,
-    /// Requests of each runner.
+    /// Total number of requests per runner.
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u64).range(1..))]
     pub total: u64,
-    /// Runners, each with 10 connections and 100 clients.
+    /// Number of runners, each with 10 connections and 100 clients.
     #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub runners: u32,
-    /// Virtual nodes.
+    /// Number of virtual nodes.
     #[arg(long, value_name = "N", default_value_t = 100)]
     pub nodes: u32,
-    /// Pods of each Job.
+    /// Number of pods per Job.
     #[arg(long, value_name = "N", default_value_t = 3000, value_parser = clap::value_parser!(u32).range(1..))]
     pub pods: u32,
-    /// Pods of a Job at once.
+    /// Number of pods that a Job runs in parallel.
     #[arg(long, value_name = "N", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
     pub parallelism: u32,
-    /// Cores that an API server needs to be ready.
+    /// Number of cores at which an API server counts as ready.
     #[arg(long, value_name = "N", default_value_t = 8)]
     pub core_warmup_ready_threshold: u32,
-    /// Where the controllers of the virtual nodes may run; repeatable.
+    /// Node affinity of the KWOK controllers: run them on nodes with one of these labels. Repeatable.
     #[arg(long, value_name = "KEY=V[,V]", value_parser = affinity::key_values)]
     pub vc_affinity: Vec<(String, Vec<String>)>,
-    /// Image of the controllers.
+    /// Container image of the KWOK controllers.
     #[arg(long, value_name = "IMAGE", default_value = KWOK_IMAGE)]
     pub kwok_image: String,
-    /// On EKS: make its DaemonSets leave virtual nodes alone, and give those the identity of a real one.
+    /// On EKS: keep its DaemonSets off the virtual nodes, and give those nodes the provider ID of a real node.
     #[arg(long, hide = true)]
     pub eks: bool,
-    /// Longest time until the virtual nodes are ready, and until they are gone.
+    /// Maximum time to wait for the virtual nodes to become ready, and again for their deletion.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = super::seconds_or_duration)]
     pub timeout: Duration,
-    /// How to print what it came to.
+    /// Output format of the result.
     #[arg(long, short, value_name = "FORMAT", default_value = "table")]
     pub output: ListFormat,
     #[command(flatten)]
@@ -130,7 +131,7 @@ pub struct WarmupArgs {
     pub engine: EngineArgs,
 }
 
-/// Cores by instance of the API server; None if an instance does not tell.
+/// Core count per API server instance; `None` if the instance does not report it.
 type Cores = BTreeMap<String, Option<u32>>;
 
 async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
@@ -146,7 +147,7 @@ async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
 
 impl WarmupArgs {
     fn is_ready(&self, cores: &Cores) -> bool {
-        // EKS has two instances and puts clients on either.
+        // EKS has two instances, and a client may be routed to either.
         let needed = if self.eks { 2 } else { 1 };
         let has_enough = |cores: &Option<u32>| {
             cores.is_some_and(|cores| cores >= self.core_warmup_ready_threshold)
@@ -189,20 +190,20 @@ impl WarmupArgs {
     }
 }
 
-/// What is printed at the end.
+/// The result that the command prints.
 struct Warmed {
-    /// Cores an instance needs to be ready.
+    /// Number of cores at which an instance counts as ready.
     threshold: u32,
     /// True if enough instances have that many cores now.
     ready: bool,
     before: Cores,
     after: Cores,
-    /// None if the API servers were ready before.
+    /// The benchmark run; `None` if the API servers were already ready.
     ran: Option<Finished>,
 }
 
 impl Warmed {
-    /// The cores are where kperf's results have them, in `info`.
+    /// Core counts use the same layout as `info` in kperf's results.
     fn to_json(&self, args: &WarmupArgs, seconds: f64) -> Value {
         let ran = self.ran.as_ref();
         let mut metrics = ran.iter().flat_map(|ran| &ran.metrics);

@@ -1,15 +1,17 @@
-//! Words that users type and clap cannot read: kperf's `-v 5`, and `--sim nodes=5` beside `--sim FILE`.
+//! Rewrites arguments that clap cannot parse as typed: kperf's `-v 5`, and `--sim nodes=5` as opposed to `--sim FILE`.
 
 use std::ffi::{OsStr, OsString};
 
-/// Commands that kperf has, or that do the same. None of their arguments is a number by itself.
+/// kperf's commands and their equivalents. None of them takes a bare number as an argument.
 const OF_KPERF: [&str; 4] = ["run", "runner", "runnergroup", "rg"];
 
-/// Writes arguments as clap reads them; everything else stays as it was typed.
+/// Rewrites two kinds of arguments into a form that clap can parse, and leaves all others unchanged.
 ///
-/// - kperf's `-v LEVEL` becomes our `-v`, `-vv`, …: to clap, the command in `-v run` would be the level. The word after `-v` is
-///   a level only before the command, and in kperf's commands, which take no numbers as arguments.
-/// - `--sim OBJECTS` becomes `--sim=OBJECTS`: to clap, the file in `--sim FILE` would be the objects.
+/// - kperf's `-v LEVEL` becomes `-v`, `-vv` or `-vvv`. If `-v` took a value, clap would parse the command in `-v run`
+///   as the level. The argument after `-v` counts as a level only before the command, and in kperf's commands, which
+///   take no numeric arguments.
+/// - `--sim OBJECTS` becomes `--sim=OBJECTS`. Without the required `=`, clap would parse the file in `--sim FILE` as
+///   the objects.
 pub fn as_clap_reads(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsString> {
     let arguments: Vec<OsString> = arguments.into_iter().collect();
     let command = arguments
@@ -49,7 +51,8 @@ pub fn as_clap_reads(arguments: impl IntoIterator<Item = OsString>) -> Vec<OsStr
     out
 }
 
-/// True for `nodes=10,pods=5`, and for `""`, as a shell writes an empty variable; not for a file or a flag.
+/// Returns true for object counts such as `nodes=10,pods=5`, and for `""` (an empty shell variable), but not for a file
+/// or a flag.
 fn are_objects(argument: &OsStr) -> bool {
     if argument.is_empty() {
         return true;
@@ -72,7 +75,8 @@ fn level(argument: &OsStr) -> Option<u64> {
     digits.then(|| text.parse().unwrap_or(u64::MAX))
 }
 
-/// kperf says its settings from level 2 on, each request from 5 on, and its libraries speak from about 10 on.
+/// Maps a kperf log level to a verbosity flag. kperf logs its settings from level 2, each request from level 5, and
+/// library output from about level 10.
 fn ours(level: u64) -> Option<&'static str> {
     match level {
         0..=1 => None,

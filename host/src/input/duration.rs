@@ -1,10 +1,10 @@
-//! Lengths of time, as flags and files write them.
+//! Parses durations in flags and files.
 
 use std::time::Duration;
 
 use kperf_formats::go_duration::{self, Term};
 
-/// A plain number is seconds, as kperf has it; else a number with a unit.
+/// Parses a plain number as seconds, as kperf does, or else a duration with units.
 pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
     if let Ok(seconds) = text.parse::<f64>() {
         return bounded(text, seconds);
@@ -12,7 +12,7 @@ pub fn seconds_or_duration(text: &str) -> Result<Duration, String> {
     duration(text)
 }
 
-/// A number with a unit: `100us`, `1.5s`, `2m`, `1h`; parts add up (`1m30s`). A lone 0 needs none.
+/// Parses a duration such as `100us`, `1.5s`, `2m`, `1h` or `1m30s`. Only `0` needs no unit.
 pub fn duration(text: &str) -> Result<Duration, String> {
     if text == "0" {
         return Ok(Duration::ZERO);
@@ -39,12 +39,12 @@ pub fn duration(text: &str) -> Result<Duration, String> {
     bounded(text, sum)
 }
 
-/// Longest time that can be asked for: clocks can add it up without an end in sight.
+/// Upper limit of a duration, so that adding it to an instant cannot overflow.
 const LONGEST_YEARS: u64 = 100;
 
 fn bounded(text: &str, seconds: f64) -> Result<Duration, String> {
     let longest = Duration::from_secs(LONGEST_YEARS * 365 * 24 * 3600);
-    // What is too large for a duration is too large as well.
+    // Also covers values that are too large for a `Duration`.
     if seconds > longest.as_secs_f64() {
         return Err(format!(
             "`{text}` is longer than {LONGEST_YEARS} years, the longest time there is here"

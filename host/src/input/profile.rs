@@ -1,11 +1,11 @@
-//! Load profiles: what the user asked for.
+//! Load profiles.
 //!
-//! Input: a YAML file in kperf's format, its older spellings and our `plugin:` entries included. Output:
-//! a [`Profile`] with the file as it is written, then a [`Resolved`] with flags and kperf's defaults applied. Every problem
-//! names file, line, column and key, and all of them are reported at once.
+//! The input is a YAML file in kperf's format, including its legacy key names and our `plugin:` entries. Parsing yields
+//! a [`Profile`], which holds the file as written. Applying flags and kperf's defaults yields a [`ResolvedProfile`].
+//! All problems are reported at once, each with its file, line, column and key.
 //!
-//! The structure of the file and the rules about whole specs are checked here. The fields of a request are checked by its
-//! plugin; [`Profile::key_errors`] finds the lines for the plugin's errors.
+//! This module validates the structure of the file and the rules for whole specs. Each plugin validates the fields of
+//! its requests; [`Profile::key_errors`] maps the plugin's errors to lines.
 
 mod document;
 mod fields;
@@ -41,7 +41,7 @@ pub enum ContentType {
     Protobuf,
     Cbor,
     Yaml,
-    /// Rows and columns, as `kubectl get` asks for them.
+    /// The server-side table format that `kubectl get` requests.
     Table,
 }
 
@@ -54,7 +54,7 @@ impl ContentType {
         Self::Table,
     ];
 
-    /// The word in a profile.
+    /// The value of `contentType` in a profile.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Json => "json",
@@ -70,7 +70,8 @@ impl ContentType {
         HeaderValue::from_static(match self {
             Self::Json => "application/json, */*",
             Self::Protobuf => "application/vnd.kubernetes.protobuf, */*",
-            // Without `*/*`: a server that lacks the format would answer in JSON, and that would be measured.
+            // No `*/*`: a server that does not support the format would respond in JSON, and the run would measure
+            // JSON.
             Self::Cbor => "application/cbor",
             Self::Yaml => "application/yaml",
             Self::Table => "application/json;as=Table;v=v1;g=meta.k8s.io",
@@ -83,94 +84,95 @@ impl ContentType {
 pub struct Profile {
     /// Free text, or empty.
     pub description: String,
-    /// Limits, as written: `response p99 < 1s`. kperf's profiles have none.
+    /// Thresholds as written, such as `response p99 < 1s`. Not part of kperf's format.
     pub thresholds: Vec<String>,
-    /// What plugins that do not come with kperf-host may ask of the server. kperf's profiles have none.
+    /// The API requests that third-party plugins may make. Not part of kperf's format.
     pub grants: Vec<Grant>,
-    /// How long to send as the first spec says before anything counts: connections, caches and windows are then warm. kperf's
-    /// profiles have none.
+    /// How long to send the load of the first spec before measuring starts, to warm up connections, caches and flow
+    /// control windows. Not part of kperf's format.
     pub warm_up: Option<Duration>,
-    /// At least one.
+    /// Never empty.
     pub specs: Vec<Spec>,
-    /// Flags of the command line: what they say counts instead of what the only spec says.
+    /// Values from command-line flags. They override the spec, and are only allowed if there is a single spec.
     pub flags: Spec,
-    /// Files that its plugins may read; none = those beside the profile.
+    /// The files that plugins may read. `None` means the files in the profile's directory.
     pub files: Option<Files>,
-    /// Has the line of each key; none for a profile made from flags.
+    /// The source positions of keys. `None` for a profile built from flags.
     document: Option<Document>,
 }
 
-/// One load, as written. Missing fields are none; zeros are kept, as kperf takes some of them as missing.
+/// One element of a profile's `specs`, as written. Missing fields are `None`. Zeros are preserved, because kperf treats
+/// some of them as missing.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Spec {
-    /// Name of its phase; none = `load` and its number.
+    /// The phase name. Defaults to `load`, with a number if there are several specs.
     pub name: Option<String>,
-    /// The user in whose name its requests are sent, as with `kubectl --as`.
+    /// The user to impersonate, as with `kubectl --as`.
     pub user: Option<String>,
     /// Requests per second; 0 = closed loop.
     pub rate: Option<f64>,
-    /// Requests in all.
+    /// Total number of requests.
     pub total: Option<i64>,
-    /// How long to send; whole seconds in a file.
+    /// How long to send requests. Files give it in whole seconds.
     pub duration: Option<SignedDuration>,
     pub conns: Option<i64>,
     pub client: Option<i64>,
     pub content_type: Option<ContentType>,
     pub disable_http2: Option<bool>,
-    /// How often a 429 or 5xx with Retry-After is tried again.
+    /// Maximum number of retries after a 429 or 5xx response with Retry-After.
     pub max_retries: Option<i64>,
-    /// The mix; at least one entry has shares.
+    /// The request mix. At least one entry has non-zero shares.
     pub entries: Vec<Entry>,
-    /// Its place in the profile: `specs[0]`.
+    /// The key path in the profile, such as `specs[0]`.
     pub path: String,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Entry {
-    /// Weight among the entries of the spec; 0 = never.
+    /// Weight relative to the other entries of the spec. An entry with 0 shares is never sent.
     pub shares: u32,
-    /// The generator that makes the requests.
+    /// The generator plugin that produces the requests.
     pub plugin: PluginRef,
-    /// The plugin's configuration; none = not given.
+    /// The plugin's configuration, if any.
     pub config: Option<Value>,
-    /// Its place in the profile: `specs[0].requests[2]`.
+    /// The key path in the profile, such as `specs[0].requests[2]`.
     pub path: String,
-    /// The place of its configuration: `specs[0].requests[2].staleList`.
+    /// The key path of the configuration, such as `specs[0].requests[2].staleList`.
     config_path: String,
-    /// Keys of the configuration that were written with an older name: pairs of the name of today and the older one.
+    /// Configuration keys that were written with a legacy name, as pairs of current name and legacy name.
     renamed: Vec<(&'static str, &'static str)>,
-    /// kperf's name for the kind of request; none for a `plugin:` entry.
+    /// kperf's name for the request kind. `None` for a `plugin:` entry.
     kind: Option<&'static str>,
-    /// The plugin as written.
+    /// The plugin name as written.
     written: String,
 }
 
 impl Entry {
-    /// The plugin as the profile names it.
+    /// The plugin name as written in the profile.
     pub fn written(&self) -> &str {
         &self.written
     }
 
-    /// True if a lock file may pin its plugin: plugins that come with kperf-host need no lock.
+    /// Returns whether a lock file can pin the plugin. Built-in plugins need no lock.
     pub fn is_locked(&self) -> bool {
         !matches!(self.plugin, PluginRef::Bundled(_))
     }
 }
 
-/// A plugin as a profile names it.
+/// A reference to a plugin in a profile.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PluginRef {
-    /// One that comes with kperf-host, or any name from the command line.
+    /// A built-in plugin, or any name from the command line.
     Bundled(String),
-    /// A component file, relative to the working directory like the path of the profile. It may end in the digest that the file
-    /// must have.
+    /// A component file. Like the path of the profile, the path is relative to the working directory. It may end in the
+    /// expected digest.
     Path(PathBuf),
     /// A component in a registry.
     Reference(String),
 }
 
 impl PluginRef {
-    /// For [`crate::plugins::Plugins::load`].
+    /// The name to pass to [`crate::plugins::Plugins::load`].
     pub fn name(&self) -> String {
         match self {
             Self::Bundled(name) | Self::Reference(name) => name.clone(),
@@ -190,8 +192,8 @@ pub fn read(path: &Path, lenient: bool) -> Result<Read, ProfileError> {
     parse(&file::read(path, Kind::PROFILE)?, path, lenient)
 }
 
-/// Reads a profile from its text. `file` is for messages, and plugin paths are relative to it. With `lenient`, unknown keys are
-/// ignored with a warning.
+/// Parses a profile. `file` is used in messages and as the base of plugin paths. With `lenient`, unknown keys cause a
+/// warning instead of an error.
 pub fn parse(text: &str, file: &Path, lenient: bool) -> Result<Read, ProfileError> {
     parse::profile(Document::parse(text, file, lenient)?, lenient)
 }
@@ -224,49 +226,49 @@ impl Profile {
         }
     }
 
-    /// Gives plugins other names where `name` has one, as [`Profile::to_yaml`] writes them.
+    /// Renames each plugin for which `new_name` returns a name. Affects the output of [`Profile::to_yaml`].
     pub fn rename_plugins(&mut self, name: impl Fn(&Entry) -> Option<String>) {
         for entry in self.specs.iter_mut().flat_map(|spec| &mut spec.entries) {
             if let Some(name) = name(entry) {
                 entry.written = name;
-                // If a file replaces a plugin of kperf's, the entry names that file.
+                // If a file replaces one of kperf's request kinds, the entry must name that file.
                 entry.kind = None;
             }
         }
     }
 
-    /// Files that its plugins may read.
+    /// The files that plugins may read.
     pub fn files(&self) -> Files {
         let beside = self.document.as_ref().map(|document| &*document.file);
         let beside = || Files::new(None, beside, true);
         self.files.clone().unwrap_or_else(beside)
     }
 
-    /// The lock file beside the profile, which pins its plugins; empty if there is none.
+    /// Reads the lock file next to the profile, which pins its plugins. Returns an empty lock if there is no such file.
     pub fn lock(&self) -> anyhow::Result<Lock> {
         match &self.document {
-            // Profiles of benchmarks and in ConfigMaps have a name, but there is no such file.
+            // Profiles from benchmarks and ConfigMaps have a file name, but no file on disk.
             Some(document) if document.file.is_file() => Lock::beside(&document.file),
             _ => Ok(Lock::default()),
         }
     }
 
-    /// True if this was read from a file.
+    /// Returns whether the profile was read from a file.
     pub fn is_from_file(&self) -> bool {
         self.document.is_some()
     }
 
-    /// Line and column, both from 1, of a key or list element: `specs[0].requests[2].staleList.limit`.
+    /// The 1-based line and column of a key or list element, such as `specs[0].requests[2].staleList.limit`.
     pub fn position(&self, path: &str) -> Option<(usize, usize)> {
         self.document.as_ref()?.position(path)
     }
 
-    /// For example `profile.yaml:12:9: specs[0].requests[2]`.
+    /// Formats the location of a key for messages, such as `profile.yaml:12:9: specs[0].requests[2]`.
     pub fn place(&self, path: &str) -> String {
         self.problem(path, "").place()
     }
 
-    /// A problem at a path. If there is no such path, the line is that of its nearest part that exists.
+    /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
     pub fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         match &self.document {
             Some(document) => document.problem(path, message),
@@ -274,7 +276,7 @@ impl Profile {
         }
     }
 
-    /// The errors of a plugin about the configuration of an entry, with file, line and key.
+    /// Adds file, line and key to a plugin's errors about the configuration of an entry.
     pub fn key_errors(
         &self,
         entry: &Entry,

@@ -1,6 +1,7 @@
-//! What a file is, by what is in it: whatever people bring, one command runs it.
+//! Detects the format of a file from its content, so that one command can run any supported file.
 //!
-//! Many files are templates, which are no YAML before they are rendered. So only the keys at the left edge are looked at.
+//! Many files are templates, which are not valid YAML until they are rendered. Detection therefore only uses unindented
+//! keys.
 
 use std::{
     fs::File,
@@ -17,7 +18,8 @@ use serde_json::Value;
 
 use crate::{input::profile, plugins::Plugins};
 
-/// Bundled plugins whose schema has `recognises`; a test holds this to be true. Others are not loaded to look.
+/// The built-in plugins whose schema has the keyword `recognises`; a test verifies this list. Detection loads no other
+/// plugins.
 const READERS: [&str; 5] = [
     "kube_burner",
     "pod_startup_latency",
@@ -25,7 +27,7 @@ const READERS: [&str; 5] = [
     "incident",
     "replay",
 ];
-/// What is looked at of a log, which may be of any length.
+/// Maximum number of bytes that detection reads. A log can be arbitrarily long.
 const BEGINNING_BYTES: u64 = 4 << 20;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,11 +36,11 @@ pub enum FileKind {
     Profile,
     /// A runner group, for `rg run`.
     RunnerGroup,
-    /// Rules about metrics, for `audit`.
+    /// Metric rules, for `audit`.
     Rules,
-    /// Tests of ClusterLoader2, run one after another.
+    /// A ClusterLoader2 test suite. The tests run sequentially.
     Suite(Vec<SuiteTest>),
-    /// What a plugin reads.
+    /// A file that a plugin reads.
     Workload(Workload),
 }
 
@@ -49,7 +51,7 @@ pub struct SuiteTest {
     #[serde(default)]
     pub identifier: String,
     pub config_path: PathBuf,
-    /// Files with variables for its templates; later ones win.
+    /// Files with template variables. Later files take precedence.
     #[serde(default)]
     pub override_paths: Vec<PathBuf>,
 }
@@ -59,27 +61,27 @@ pub struct SuiteTest {
 pub struct Workload {
     /// The benchmark or generator.
     pub plugin: String,
-    /// What such a file is called.
+    /// The name of the file format, for messages.
     pub name: String,
-    /// The key of the configuration that names the file; none if the file is the configuration.
+    /// The configuration key that takes the path of the file. `None` if the file is itself the configuration.
     pub key: Option<String>,
-    /// The key of the configuration for variables of the file's templates.
+    /// The configuration key that takes template variables.
     pub variables: Option<String>,
-    /// The key of the configuration for values by their path in the file.
+    /// The configuration key that takes values addressed by their path in the file.
     pub paths: Option<String>,
-    /// The key of the configuration for the working directory, if the file's paths are relative to that directory.
+    /// The configuration key that takes the working directory, if paths in the file are relative to that directory.
     pub working_directory: Option<String>,
-    /// Which of the environment's variables are for its templates.
+    /// The environment variables that are passed to templates.
     pub environment: Option<Environment>,
-    /// How its files with variables are read.
+    /// The YAML rules for parsing variable files.
     pub rules: yaml::Rules,
 }
 
-/// An entry of the keyword `recognises` in a plugin's schema. [`Workload`] explains the fields.
+/// An entry of the keyword `recognises` in a plugin's schema. See [`Workload`] for the fields.
 #[derive(Debug, Deserialize)]
 struct Recognises {
     name: String,
-    /// Keys that it has at its top, all of them.
+    /// The top-level keys that a file must all have.
     keys: Vec<String>,
     /// [`Workload::key`].
     file: Option<String>,
@@ -87,27 +89,28 @@ struct Recognises {
     variables: Option<String>,
     paths: Option<String>,
     working_directory: Option<String>,
-    /// True if `yes` means true in its files, as in YAML 1.1.
+    /// Whether `yes` is a boolean in these files, as in YAML 1.1.
     #[serde(default)]
     yes_is_true: bool,
 }
 
-/// Variables of the environment that a plugin is told.
+/// The environment variables that are passed to a plugin.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Environment {
-    /// How their names begin.
+    /// Selects the variables whose names start with this prefix.
     pub prefix: Option<String>,
-    /// Their names. Without any, and without a prefix, those that the workload's templates name.
+    /// Selects variables by name. With neither names nor a prefix, the variables that the workload's templates
+    /// reference are selected.
     #[serde(default)]
     pub names: Vec<String>,
-    /// The key of the configuration that takes them.
+    /// The configuration key that takes the variables.
     pub into: String,
 }
 
-/// Finds out what kind of file this is. For a file that no command takes, the error names the nearest kind.
+/// Detects the format of a file. If no command supports the file, the error names the closest format.
 pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind> {
     let shown = path.display();
-    // Reading a pipe here would leave nothing for the reader of the file's kind.
+    // Reading a pipe here would consume the data before the actual parser runs.
     if std::fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo()) {
         bail!(
             "{shown} is a pipe, which can be read only once: write it to a file first, or give a load profile with --profile"
@@ -168,7 +171,7 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
         );
     }
     if has("version") {
-        // Its own reader says best what is missing.
+        // The profile parser gives the best description of the missing keys.
         return Ok(FileKind::Profile);
     }
     match nearest.or_else(|| misspelt(&keys, plugins)) {
@@ -205,7 +208,8 @@ fn log(text: &str) -> Option<Workload> {
     })
 }
 
-/// The workload that has all keys of its kind, else what the nearest kind has that the file lacks.
+/// Finds the workload format whose keys are all present. Otherwise returns a hint that names a missing key of the
+/// closest format.
 fn workload(
     keys: &[String],
     plugins: &mut Plugins,
@@ -241,7 +245,7 @@ fn workload(
     Ok(Err(nearest.map(|(_, nearest)| nearest)))
 }
 
-/// What a key may have been meant to be.
+/// Suggests a correction for a misspelt top-level key.
 fn misspelt(keys: &[String], plugins: &mut Plugins) -> Option<String> {
     let mut known = vec![
         ("specs".to_owned(), "load profile".to_owned()),
@@ -266,7 +270,7 @@ fn misspelt(keys: &[String], plugins: &mut Plugins) -> Option<String> {
         })
 }
 
-/// True for names such as `CL2_NODES`.
+/// Returns whether `key` looks like a variable name, such as `CL2_NODES`.
 fn is_variable(key: &str) -> bool {
     key.chars().any(char::is_uppercase) && !key.chars().any(char::is_lowercase)
 }
@@ -288,7 +292,8 @@ fn suite(text: &str, path: &Path) -> anyhow::Result<Option<Vec<SuiteTest>>> {
     Ok(Some(tests))
 }
 
-/// Suites name files from the folder in which ClusterLoader2 is started: this one, or one above the suite.
+/// Paths in a suite are relative to the directory in which ClusterLoader2 is started: the current directory, or an
+/// ancestor of the suite file.
 fn found(path: &Path, suite: &Path) -> anyhow::Result<PathBuf> {
     let above = suite.ancestors().skip(1).map(|folder| folder.join(path));
     std::iter::once(path.to_owned())
@@ -303,7 +308,7 @@ fn found(path: &Path, suite: &Path) -> anyhow::Result<PathBuf> {
         })
 }
 
-/// `TIME METHOD PATH`, and more.
+/// Matches lines that start with `TIME METHOD PATH`.
 fn is_trace(line: &str) -> bool {
     let mut words = line.split_whitespace().skip(1);
     let method = words.next().unwrap_or_default();
@@ -311,7 +316,7 @@ fn is_trace(line: &str) -> bool {
     is_method && words.next().is_some_and(|path| path.starts_with('/'))
 }
 
-/// An event of an audit log, also behind a node's name or within the record of a cloud's log.
+/// Matches an audit event, even if it is prefixed with a node name or wrapped in a cloud provider's log record.
 fn is_event(line: &str) -> bool {
     [
         ["auditID", "requestURI"],
@@ -322,13 +327,13 @@ fn is_event(line: &str) -> bool {
     .any(|words| words.iter().all(|word| line.contains(word)))
 }
 
-/// The first line of `AKSAudit` from Azure's Log Analytics, exported as CSV.
+/// Matches the header line of the `AKSAudit` table of Azure Log Analytics, exported as CSV.
 fn is_aks_header(line: &str) -> bool {
     let has = |name| line.split(',').any(|one| one.trim_matches('"') == name);
     has("AuditId") && has("RequestUri")
 }
 
-/// True if a configuration of the plugin is also the file of a tool that reads YAML as Kubernetes does.
+/// Returns whether the plugin's configuration is also the input file of a tool that parses YAML by Kubernetes' rules.
 pub fn is_read_as_by_kubernetes(plugin: &Plugin) -> bool {
     let mut known = recognised(plugin).into_iter();
     known.any(|known| known.file.is_none() && known.yes_is_true)
@@ -340,11 +345,11 @@ fn recognised(plugin: &Plugin) -> Vec<Recognises> {
     serde_json::from_value(given).unwrap_or_default()
 }
 
-/// `copytruncate` of logrotate leaves zero bytes where a log was before, often gigabytes. Whole blocks are compared, as they
-/// are looked at before each run.
+/// logrotate's `copytruncate` leaves zero bytes at the start of a log, often gigabytes of them. They are skipped before
+/// every run, so they are compared in whole blocks for speed.
 const ZEROS: [u8; 8 << 10] = [0; 8 << 10];
 
-/// All of a file, or as many whole lines as are looked at.
+/// Reads the whole file, or the whole lines within [`MAX_HEAD_BYTES`].
 fn beginning(path: &Path) -> Result<String, Problem> {
     let mut bytes = Vec::new();
     let mut file = BufReader::new(file::stream(File::open(path)?)?);
@@ -365,7 +370,7 @@ fn beginning(path: &Path) -> Result<String, Problem> {
         let end = bytes.iter().rposition(|&byte| byte == b'\n');
         bytes.truncate(end.unwrap_or(bytes.len()));
     }
-    // `tail -c` of a log may begin within a character.
+    // The output of `tail -c` may start in the middle of a character.
     let is_rest = |byte: &&u8| (0x80..0xc0).contains(*byte);
     let rest = bytes.iter().take(3).take_while(is_rest).count();
     let text = kperf_text::decode(bytes.get(rest..).unwrap_or_default())?;
@@ -375,20 +380,21 @@ fn beginning(path: &Path) -> Result<String, Problem> {
     Ok(text.into_owned())
 }
 
-/// Lines that show what a log is. The very first may be cut.
+/// The lines that identify a log's format. The first line may be truncated.
 fn first_lines(text: &str) -> impl Iterator<Item = &str> {
     let has_words = |line: &&str| !line.trim_ascii().is_empty() && !line.starts_with('#');
     text.lines().filter(has_words).take(2)
 }
 
-/// The keys at the top of a file, as far as lines show them; of a log in JSON, those of its first whole line.
+/// The top-level keys of a file, as far as single lines reveal them. For a JSON log, the keys of its first complete
+/// line.
 fn keys(text: &str) -> Vec<String> {
     let objects = std::iter::once(text).chain(first_lines(text));
     let mut objects = objects.map(serde_json::from_str);
     if let Some(Ok(Value::Object(map))) = objects.find(|one| matches!(one, Ok(Value::Object(_)))) {
         return map.keys().cloned().collect();
     }
-    // YAML in one pair of braces; two begin a template.
+    // A single brace starts a YAML flow mapping; two braces start a template action.
     if text.trim_start().starts_with('{')
         && let Ok(Value::Object(map)) = profile::yaml_value(text)
     {

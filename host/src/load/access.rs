@@ -1,5 +1,5 @@
-//! What plugins may ask of the API server, seen from the user: which grants a stranger's generator needs is found out
-//! before anything is sent, and what was granted is said once.
+//! The user's view of plugin grants. Determines which grants an untrusted generator needs before anything is sent, and
+//! reports the grants once.
 
 use std::{
     collections::BTreeSet,
@@ -24,21 +24,21 @@ use crate::{
     process::exit::{Exit, Failed},
 };
 
-/// Requests of a trial, and how many are asked for at once.
+/// The number of requests to sample, and the batch size.
 const TRIAL: (u32, u32) = (2048, 128);
-/// Longest trial of a generator that is slow.
+/// Time limit for sampling a slow generator.
 const TRIAL_TIME: Duration = Duration::from_secs(5);
 
-/// Most namespaces that flags name one by one.
+/// Maximum number of namespaces that suggested flags list individually.
 const MOST_NAMESPACES: usize = 5;
-/// Most flags that a message shows.
+/// Maximum number of flags in a message.
 const MOST_FLAGS: usize = 20;
 
-/// Tries out the generators that need grants, and refuses a run in which one is missing. What a generator hides from a
-/// trial the gate refuses later, request by request.
+/// Samples the requests of each generator that needs grants, and rejects the run if a grant is missing. Requests that
+/// do not appear in the sample are still checked by the gate during the run.
 ///
 /// # Errors
-/// The flags to add; a generator that fails.
+/// Fails if a grant is missing, naming the flags to add, or if a generator fails.
 pub fn check(specs: &[PhaseSpec], access: &Access) -> Result<(), Failed> {
     let mut missing = MissingGrants::default();
     let mut places = BTreeSet::new();
@@ -82,23 +82,23 @@ pub fn check(specs: &[PhaseSpec], access: &Access) -> Result<(), Failed> {
     Err(Exit::Usage.because(anyhow!(message)))
 }
 
-/// Lets every generator give some requests, which are not sent.
+/// Samples some requests from every generator, without sending them.
 ///
 /// # Errors
-/// A generator that cannot be opened or fails.
+/// Fails if a generator cannot be opened or returns an error.
 pub fn try_out(specs: &[PhaseSpec]) -> Result<(), Failed> {
     let mut entries = specs.iter().flat_map(|spec| &spec.entries);
     entries.try_for_each(|entry| not_granted(entry, &Access::default()).map(drop))
 }
 
-/// What a sample of the requests of a generator needs and `access` does not allow. Nothing is sent.
+/// Samples the requests of a generator, and returns the grants that they need beyond `access`. Nothing is sent.
 ///
 /// # Errors
-/// The generator cannot be opened or fails.
+/// Fails if the generator cannot be opened or returns an error.
 pub fn not_granted(entry: &Entry, access: &Access) -> Result<MissingGrants, Failed> {
     let failed =
         |error: SourceError| Exit::Plugin.because(anyhow!("{}: {}", entry.place, error.message));
-    // It lets everything pass and notes what it should not.
+    // This gate allows every request, and records the requests that it would have denied.
     let gate = Arc::new(Gate::new(Access {
         trusts_bundled: false,
         is_harmless: true,
@@ -122,7 +122,7 @@ pub fn not_granted(entry: &Entry, access: &Access) -> Result<MissingGrants, Fail
     while seen < TRIAL.0 && begin.elapsed() < TRIAL_TIME {
         let batch = source.next(TRIAL.1).map_err(failed)?;
         seen += batch.count;
-        // One that waits for answers gets none here.
+        // A generator that waits for responses receives none here.
         if batch.done || batch.count == 0 {
             break;
         }
@@ -130,7 +130,7 @@ pub fn not_granted(entry: &Entry, access: &Access) -> Result<MissingGrants, Fail
     Ok(gate.noted())
 }
 
-/// Grants as flags to paste: as few as say the same, and for many namespaces one for all.
+/// Formats grants as a minimal set of flags to copy. Grants for many namespaces become one grant for all namespaces.
 #[must_use]
 pub fn flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     let grants = joined(grants, MOST_NAMESPACES);
@@ -144,14 +144,15 @@ pub fn flags<'a>(grants: impl IntoIterator<Item = &'a Grant>) -> String {
     }
 }
 
-/// Grants as a list to read; none if there are none.
+/// Formats grants as a comma-separated list. Returns `None` if there are no grants.
 #[must_use]
 pub fn listed(grants: &[Grant]) -> Option<String> {
     let texts: Vec<String> = grants.iter().map(ToString::to_string).collect();
     (!texts.is_empty()).then(|| texts.join(", "))
 }
 
-/// What was allowed only because the server was the run's own; none if that is nothing.
+/// A finding about requests that were allowed only because the target was the run's own simulator. `None` if there were
+/// no such requests.
 #[must_use]
 pub fn needed_elsewhere(noted: &MissingGrants) -> Option<report::Finding> {
     let mut needs = Vec::new();

@@ -1,7 +1,8 @@
-//! A look, before a load, at whether the resources and objects exist that it asks for.
+//! Preflight check that the resources and objects that a load requests exist.
 //!
-//! Requests that all end in 404 mostly come from a misspelt name. Of a plugin that is run by flags they are refused; a profile
-//! may mean them, and is only warned about. Before runner groups and searches there is no such look.
+//! If all requests end in 404, the usual cause is a misspelt name. For a plugin that is run with flags, a missing
+//! object is an error. A profile may request missing objects on purpose, so it only gets a warning. Runner groups and
+//! searches skip this check.
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -23,19 +24,20 @@ use crate::{
     terminal::closest::closest,
 };
 
-/// So many kinds of requests are looked at, of a profile that has more.
+/// Maximum number of request entries to check.
 const MOST_KINDS: usize = 16;
-/// What is not known by then is not worth the wait.
+/// Time limit for the whole check. Later results are not worth the wait.
 const LONGEST: Duration = Duration::from_secs(3);
-/// So many names are told at most.
+/// Maximum number of existing objects that a message suggests.
 const MOST_NAMES: u32 = 5;
-/// So many objects are searched for one of a writer's.
+/// Maximum number of objects to search for a name that a writing generator uses.
 const MOST_SEARCHED: u32 = 1000;
 
-/// Looks at the first request of each of the first kinds that bundled plugins make. What cannot be found out is no error.
+/// Checks the first request of each of the first [`MAX_ENTRIES`] entries that use built-in plugins. An inconclusive
+/// check is not an error.
 ///
 /// # Errors
-/// What a plugin that is run by flags asks for is not there; the message says what is.
+/// Fails if a plugin that is run with flags requests a missing resource or object. The message suggests alternatives.
 pub fn check(
     specs: &[PhaseSpec],
     target: &RunTarget,
@@ -43,7 +45,7 @@ pub fn check(
     live: &Live,
 ) -> Result<(), Failed> {
     let entries = specs.iter().flat_map(|spec| &spec.entries);
-    // A log knows what was there.
+    // Skip replays: a log refers to objects that existed when it was recorded.
     let entries = entries.filter(|entry| entry.is_bundled && !entry.plugin.inspection().arrivals);
     let mut known = BTreeSet::new();
     let asked: Vec<(&Entry, String, String)> = entries
@@ -72,7 +74,7 @@ pub fn check(
             () = tokio::time::sleep(LONGEST) => {}
         }
     });
-    // A search for the server's address cannot be broken off: its end is waited for elsewhere.
+    // A DNS lookup cannot be cancelled, so drop the runtime on another thread.
     let end = std::thread::Builder::new().name("first-look".to_owned());
     end.spawn(move || drop(waiter)).ok();
     for (entry, what) in missing {
@@ -87,7 +89,7 @@ pub fn check(
     Ok(())
 }
 
-/// Method and path of the first request; none of a plugin that has none to give, which the load will tell.
+/// The method and path of the generator's first request. `None` if it produces no request; the load reports that later.
 fn first_request(entry: &Entry) -> Option<(String, String)> {
     let context = OpenContext {
         shards: 1,
@@ -105,7 +107,7 @@ fn first_request(entry: &Entry) -> Option<(String, String)> {
     Some((template.method.to_string(), path))
 }
 
-/// What a request asks for that is not there, and what is; none if nothing is known to be missing.
+/// Describes the missing resource or object of a request, with alternatives. `None` if nothing is known to be missing.
 async fn missing_of(cluster: &Cluster, method: &str, path: &str) -> Option<String> {
     let Asked::Resource(request) = Asked::of(method, path) else {
         return None;
@@ -116,7 +118,7 @@ async fn missing_of(cluster: &Cluster, method: &str, path: &str) -> Option<Strin
         _ => return None,
     };
     let resource = match cluster.kind(&version, request.resource).await {
-        // Kinds are found as well, which are no part of a path.
+        // The lookup also matches kind names, which are not valid in a path.
         Ok(found) if found.plural == request.resource => found,
         Ok(_) => return no_resource(cluster, &version, request.resource).await,
         Err(failure) if failure.code == Code::NoSuchKind => {
@@ -147,7 +149,7 @@ async fn missing_of(cluster: &Cluster, method: &str, path: &str) -> Option<Strin
         }
         (Verb::Get, Some(name)) => no_object(cluster, &resource, namespace, name).await,
         (Verb::Update | Verb::Patch, Some(name)) => {
-            // Writers draw one of `<name>-0`, `<name>-1` and so on.
+            // Writing generators pick a random name from `<name>-0`, `<name>-1` and so on.
             let Some((prefix, _)) = name.rsplit_once('-') else {
                 return no_object(cluster, &resource, namespace, name).await;
             };
@@ -159,7 +161,8 @@ async fn missing_of(cluster: &Cluster, method: &str, path: &str) -> Option<Strin
     }
 }
 
-/// A sentence that an object does not exist, with names of some that do; none if it exists, or if that cannot be found out.
+/// Describes a missing object, with the names of some existing objects. `None` if the object exists or the check is
+/// inconclusive.
 async fn no_object(
     cluster: &Cluster,
     resource: &Resource,
@@ -179,7 +182,7 @@ async fn no_object(
     Some(format!("there is no {kind} `{name}`{within}; {there}"))
 }
 
-/// True if an object has a name that begins so; none if there are too many objects to look at.
+/// Returns whether the name of any object starts with `prefix`. `None` if there are too many objects to search.
 async fn has_any(
     cluster: &Cluster,
     resource: &Resource,
@@ -193,7 +196,7 @@ async fn has_any(
     (has_any || found.len() < MOST_SEARCHED as usize).then_some(has_any)
 }
 
-/// What there is instead of a resource; none if the server does not tell what it has.
+/// Describes a missing resource, with alternatives. `None` if discovery fails.
 async fn no_resource(cluster: &Cluster, version: &str, name: &str) -> Option<String> {
     let of_version = plurals(cluster, version).await?;
     let all = cluster.resources().await.ok()?;
@@ -215,7 +218,8 @@ async fn no_resource(cluster: &Cluster, version: &str, name: &str) -> Option<Str
     ))
 }
 
-/// The resources of one version, preferred or not; empty if the server does not have it, none if that is not known.
+/// Lists the resources of an API version, preferred or not. Empty if the server does not serve the version; `None` if
+/// discovery fails.
 async fn plurals(cluster: &Cluster, version: &str) -> Option<Vec<String>> {
     let client = cluster.client();
     let list = if version.contains('/') {
@@ -229,11 +233,11 @@ async fn plurals(cluster: &Cluster, version: &str) -> Option<Vec<String>> {
         Err(_) => return None,
     };
     let names = resources.into_iter().map(|resource| resource.name);
-    // The others are subresources.
+    // Names with a slash are subresources.
     Some(names.filter(|name| !name.contains('/')).collect())
 }
 
-/// The first objects, those of other namespaces if there are none in this one.
+/// Lists the first objects in the namespace, or in all namespaces if this one has none.
 async fn names(cluster: &Cluster, resource: &Resource, namespace: &str) -> String {
     for namespace in [namespace, ""] {
         let scope = Scope::namespace(namespace);

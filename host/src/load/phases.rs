@@ -1,4 +1,4 @@
-//! Runs the phases of a load, one after the other, on the same connections.
+//! Runs the phases of a load sequentially on the same connections.
 
 use std::{
     sync::{
@@ -31,23 +31,23 @@ mod shards;
 
 pub use shards::{check_instances, shards, shares_times};
 
-/// A phase that can be run: its plan, and the generators that make its requests.
+/// A phase that is ready to run: its configuration and its loaded generators.
 #[derive(Clone)]
 pub struct PhaseSpec {
     pub plan: PhasePlan,
-    /// How long to send in the same way before anything counts.
+    /// How long to send the same load before measuring starts.
     pub warm_up: Option<Duration>,
     pub entries: Vec<Entry>,
 }
 
-/// Follows the phases of a load while they run.
+/// Receives progress events while phases run.
 pub trait PhaseListener {
     fn begin(&mut self, plan: &PhasePlan);
     fn interval(&mut self, plan: &PhasePlan, interval: Interval);
     fn end(&mut self);
 }
 
-/// For warm-ups.
+/// Ignores all events. Used for warm-ups.
 struct NoListener;
 
 impl PhaseListener for NoListener {
@@ -58,7 +58,7 @@ impl PhaseListener for NoListener {
     fn end(&mut self) {}
 }
 
-/// Open connections, and how they are used.
+/// Runs phases on a set of open connections.
 pub struct PhaseRunner {
     engine: Engine,
     config: EngineConfig,
@@ -68,13 +68,13 @@ pub struct PhaseRunner {
     gate: Arc<Gate>,
     classes: Option<Arc<Classes>>,
     start_at: Option<SystemTime>,
-    /// Number of phases so far.
+    /// Number of phases started so far.
     phases: u32,
 }
 
 impl PhaseRunner {
-    /// Opens the connections. `in_process_server` leaves half of the cores to the simulator; `gate` decides about the requests
-    /// of plugins that are not trusted. `stop` ends the attempt.
+    /// Opens the connections. With `in_process_server`, half of the cores are left to the simulator. `gate` checks the
+    /// requests of untrusted plugins. `stop` cancels the attempt.
     #[allow(
         clippy::too_many_arguments,
         reason = "each is a different thing of the run"
@@ -91,7 +91,7 @@ impl PhaseRunner {
         stop: &Stop,
     ) -> Result<Self, Failed> {
         if target.tls.is_none() {
-            // Only the TLS handshake can agree on HTTP/2.
+            // HTTP/2 is only negotiated in the TLS handshake.
             config.protocol = Protocol::Http1;
         }
         let (shards, shards_reason) = shards(config.shards, config.conns, specs, in_process_server);
@@ -129,27 +129,28 @@ impl PhaseRunner {
         })
     }
 
-    /// Collects for each series the names that the API server has for its requests.
+    /// Records, for each series, the labels under which the API server reports its requests.
     #[must_use]
     pub fn classified(mut self, classes: Arc<Classes>) -> Self {
         self.classes = Some(classes);
         self
     }
 
-    /// Starts the next phase at a time of the wall clock, or at once if that is past.
+    /// Starts the next phase at a wall-clock time, or immediately if that time has passed.
     #[must_use]
     pub fn starting_at(mut self, at: Option<SystemTime>) -> Self {
         self.start_at = at;
         self
     }
 
-    /// Sends as the first phase will, if that was asked for, and throws the measurements away.
+    /// If a warm-up is configured, sends the load of the first phase and discards the measurements.
     pub fn warm_up(&mut self, specs: &[PhaseSpec], stop: &Stop) {
         if let Some(first) = specs.first()
             && first.warm_up.is_some()
         {
             let plan = PhasePlan {
-                // Generators name objects after their phase: with the name of the first phase, it would find them created.
+                // Generators name objects after their phase. With the same name, the first phase would find that its
+                // objects already exist.
                 name: "warm-up".to_owned(),
                 total: None,
                 duration: first.warm_up,
@@ -163,7 +164,7 @@ impl PhaseRunner {
         }
     }
 
-    /// Runs the phases in their order, until one does not complete.
+    /// Runs the phases in order, and stops at the first phase that does not complete.
     pub fn run(
         &mut self,
         specs: &[PhaseSpec],
@@ -287,7 +288,7 @@ impl PhaseRunner {
     }
 }
 
-/// Connects on a thread of its own, so that the user can stop the wait for a server that does not answer.
+/// Connects on a separate thread, so that the user can interrupt the wait for an unresponsive server.
 fn connect(
     target: &Target,
     config: &EngineConfig,

@@ -6,7 +6,7 @@
 //! benchmark's dry run ─┘
 //! ```
 //!
-//! All of it goes to standard error.
+//! All output goes to standard error.
 
 pub mod countdown;
 mod plan;
@@ -41,11 +41,11 @@ use crate::{
     terminal::{say, warn},
 };
 
-/// For credentials and the first response of a context that the user did not name.
+/// Timeout for credentials and the first response, if the user did not name the context.
 const IMPLICIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// For the first response of a target that the user named.
+/// Timeout for the first response, if the user named the target.
 const EXPLICIT_TIMEOUT: Duration = Duration::from_secs(30);
-/// For finding the objects, and again for reviewing the permissions.
+/// Timeout for finding the objects, and again for reviewing the permissions.
 const INSPECTION_TIMEOUT: Duration = Duration::from_secs(20);
 const MAX_OBJECTS: usize = 30;
 const MAX_PERMISSIONS: usize = 30;
@@ -53,7 +53,7 @@ const MAX_CAVEATS: usize = 10;
 const UNKNOWN_OBJECTS: &str =
     "cannot determine which existing objects the run would modify or delete";
 
-/// The intents of a load.
+/// Samples the requests of a load and returns their intents.
 pub fn intents_of(specs: &[PhaseSpec], coverage: Coverage) -> Intents {
     sample::merge(&sample::sample_all(specs, coverage))
 }
@@ -70,15 +70,15 @@ pub fn print_plan(heading: &str, specs: &[PhaseSpec], has_cluster: bool) -> Inte
     sample::merge(&samples)
 }
 
-/// The cluster that a dry run queries. `None` for the simulator, and, with a warning, for an implicit context that is
-/// unreachable.
+/// Returns the cluster that a dry run queries. Returns `None` for the simulator. Also returns `None`, with a warning,
+/// if the implicit context is unreachable.
 pub fn dry_run_cluster(choice: &TargetChoice) -> Result<Option<RunTarget>, Failed> {
     match choice {
         TargetChoice::Sim(_) => return Ok(None),
         TargetChoice::Cluster(cluster) if !cluster.is_implicit => return reach(choice).map(Some),
         TargetChoice::Cluster(_) => {}
     }
-    // Of several dry runs in one command, only the first waits for the timeout.
+    // If one command makes several dry runs, only the first waits for the timeout.
     static IS_UNREACHABLE: AtomicBool = AtomicBool::new(false);
     if IS_UNREACHABLE.load(Ordering::Relaxed) {
         return Ok(None);
@@ -118,12 +118,12 @@ fn reach(choice: &TargetChoice) -> Result<RunTarget, Failed> {
     }
 }
 
-/// What a cluster reported about the intents of a dry run.
+/// The cluster's responses about the intents of a dry run.
 #[derive(Debug)]
 pub struct Preview {
     target: String,
     objects: Vec<AffectedObject>,
-    /// The reason if the permissions could not be checked.
+    /// The error is the reason why the permissions could not be checked.
     missing_permissions: Result<Vec<String>, String>,
 }
 
@@ -146,7 +146,7 @@ impl Preview {
     }
 }
 
-/// Prints the end of every dry run. `preview` is `None` if no cluster was queried.
+/// Prints the final part of a dry run. `preview` is `None` if no cluster was queried.
 pub fn print_dry_run(preview: Option<&Preview>, intents: &Intents) {
     let Some(preview) = preview else {
         say(
@@ -248,7 +248,7 @@ fn print_caveats(intents: &Intents) {
     }
 }
 
-/// Names in the lines come from plugins and servers, and must not start lines of their own.
+/// Names in the lines come from plugins and servers, so they must not be able to start a new line.
 fn format_list(heading: &str, lines: Vec<String>) -> String {
     let mut text = kperf_text::line(heading);
     for line in lines {
@@ -258,7 +258,7 @@ fn format_list(heading: &str, lines: Vec<String>) -> String {
     text
 }
 
-/// The first `max` items, followed by the number of the others.
+/// Keeps the first `max` items, and appends the number of omitted items.
 fn truncated(mut items: Vec<String>, max: usize) -> Vec<String> {
     let omitted = items.len().saturating_sub(max);
     items.truncate(max);

@@ -1,8 +1,8 @@
-//! What makes a run unlike any other: its id and its seed.
+//! Generates the ID and the seed of a run.
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// From the clock: differs from run to run, and is printed so that the run can be repeated.
+/// Derives a seed from the clock, so that it differs between runs. The seed is printed so that a run can be reproduced.
 #[must_use]
 pub fn drawn_seed() -> u64 {
     let now = SystemTime::now()
@@ -11,7 +11,7 @@ pub fn drawn_seed() -> u64 {
     (now.as_nanos() as u64 ^ u64::from(std::process::id()).rotate_left(32)) & ((1 << 53) - 1)
 }
 
-/// The id of a run: it sorts by time, is a valid label value and unlike any other.
+/// Generates a unique run ID that sorts by time and is a valid label value.
 #[must_use]
 pub fn new(start: SystemTime, seed: u64) -> String {
     let seconds = start

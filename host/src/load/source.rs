@@ -1,4 +1,5 @@
-//! Generator plugins as sources of requests: opened for a shard, mixed, and passed through the gate if they are strangers'.
+//! Generator plugins as request sources. Sources are opened per shard and mixed; untrusted plugins are checked by the
+//! gate.
 
 use std::{sync::Arc, time::Duration};
 
@@ -10,31 +11,31 @@ use kperf_load::{
 };
 use kperf_runtime::{DataFiles, Generator, OpenContext, Plugin, PluginError, SharedInstances};
 
-/// One entry of a mix: a plugin, its configuration and how often it is drawn.
+/// One entry of a request mix: a plugin, its configuration and its weight.
 #[derive(Clone)]
 pub struct Entry {
-    /// Relative weight; above 0.
+    /// Relative weight, greater than 0.
     pub shares: u32,
-    /// The loaded plugin.
     pub plugin: Arc<Plugin>,
     /// Validated configuration.
     pub config: serde_json::Value,
-    /// True if the plugin came with the binary.
+    /// Whether the plugin is built in.
     pub is_bundled: bool,
-    /// What it may read.
+    /// The files that the plugin may read.
     pub files: Arc<dyn DataFiles>,
-    /// Where it stands in the profile, for messages.
+    /// The location of the entry in the profile, for messages.
     pub place: String,
-    /// True if a profile has it, and not flags.
+    /// Whether the entry comes from a profile rather than from flags.
     pub is_from_file: bool,
-    /// True if it sends requests in the names of other users.
+    /// Whether the generator impersonates other users.
     pub impersonates: bool,
-    /// The user in whose name all its requests are sent.
+    /// The user to impersonate in all requests.
     pub user: Option<HeaderValue>,
 }
 
 impl Entry {
-    /// Opens a source of it. Only bundled plugins share an instance: others may keep state outside of their sources.
+    /// Opens a source. Only built-in plugins share an instance, because other plugins may keep state outside of their
+    /// sources.
     pub(crate) fn open(
         &self,
         context: OpenContext,
@@ -48,24 +49,24 @@ impl Entry {
     }
 }
 
-/// What every instance of a phase is told.
+/// The context that every generator instance of a phase receives.
 #[derive(Clone, Debug)]
 pub struct PhaseContext {
-    /// Unique name of the run.
+    /// Unique ID of the run.
     pub run_id: String,
     /// Name of the phase.
     pub phase: String,
-    /// Its number within the run, from 0.
+    /// 0-based index of the phase within the run.
     pub number: u32,
     /// Seed of the run, below 2^53.
     pub seed: u64,
-    /// How long the client waits for an answer; none = forever.
+    /// How long the client waits for a response. `None` means no timeout.
     pub deadline: Option<Duration>,
-    /// Decides about the requests of plugins that are not trusted.
+    /// Checks the requests of untrusted plugins.
     pub gate: Arc<Gate>,
 }
 
-/// Makes the sources of a phase, one per shard.
+/// Returns a factory that opens one source per shard.
 #[must_use]
 pub fn factory(entries: Vec<Entry>, context: PhaseContext) -> SourceFactory {
     Arc::new(move |shard| open(&entries, &context, shard))
@@ -74,7 +75,7 @@ pub fn factory(entries: Vec<Entry>, context: PhaseContext) -> SourceFactory {
 /// Opens the source of one shard.
 ///
 /// # Errors
-/// A plugin refused its configuration or failed.
+/// Fails if a plugin rejects its configuration or returns an error.
 pub fn open(
     entries: &[Entry],
     context: &PhaseContext,
@@ -110,7 +111,7 @@ fn open_entry(
     shard: ShardContext,
     instances: &mut SharedInstances,
 ) -> Result<Box<dyn Source>, SourceError> {
-    // Neither entries of one mix nor phases of one run must draw the same numbers; the host promises seeds below 2^53.
+    // Each entry of a mix and each phase of a run needs its own random sequence. The host guarantees seeds below 2^53.
     let own = (number as u64) << 32 ^ u64::from(context.number) << 42;
     let seed = (context.seed ^ own) & ((1 << 53) - 1);
     let open = OpenContext {
@@ -147,20 +148,20 @@ fn denied(refused: Refused) -> SourceError {
     }
 }
 
-/// A source whose every request passes the gate before the engine has it. One that does not pass ends the phase.
+/// A source whose requests are checked by the gate before they reach the engine. A denied request ends the phase.
 struct Gated {
     source: Generator,
     gate: Arc<Gate>,
     shapes: Vec<Shape>,
 }
 
-/// What the gate needs of a template.
+/// The parts of a request template that the gate checks.
 struct Shape {
     method: http::Method,
     path: String,
     content_type: String,
     body: Vec<u8>,
-    /// What was said of the template as it stands, once it was used.
+    /// The gate's decision for the unmodified template, cached on first use.
     is_allowed: Option<Result<(), SourceError>>,
 }
 
@@ -203,7 +204,7 @@ impl Gated {
             let Some(shape) = self.shapes.get_mut(row.template as usize) else {
                 continue;
             };
-            // What a request has not of its own, it has of its template.
+            // A request without its own path or body uses the template's.
             let (path, body) = (batch.bytes(&row.path), batch.bytes(&row.body));
             if path.is_empty() && body.is_empty() {
                 if shape.is_allowed.is_none() {

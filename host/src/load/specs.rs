@@ -1,4 +1,4 @@
-//! Makes phases of a profile: loads the plugins and checks their configurations. Each error has its line.
+//! Prepares the phases of a profile: loads the plugins and validates their configurations. Every error names its line.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _},
 };
 
-/// Loads the plugins of every entry and checks every configuration. Refused keys are errors with their lines.
+/// Loads the plugin of every entry and validates its configuration. Invalid keys are reported with their lines.
 pub fn specs(
     profile: &Profile,
     resolved: &Resolved,
@@ -27,7 +27,7 @@ pub fn specs(
         let mut entries = Vec::with_capacity(spec.entries.len());
         for entry in &spec.entries {
             let mut loaded = load(profile, entry, (&files, &lock), plugins, &mut instances)?;
-            // The profile's reader has checked the characters.
+            // The profile parser has already validated the characters.
             loaded.user = spec
                 .user
                 .as_ref()
@@ -52,7 +52,7 @@ pub fn specs(
     Ok(specs)
 }
 
-/// Loads the plugin of an entry and checks its configuration.
+/// Loads the plugin of an entry and validates its configuration.
 fn load(
     profile: &Profile,
     entry: &profile::Entry,
@@ -81,8 +81,8 @@ fn load(
                 plugin.world().in_words()
             )));
     }
-    // A plugin without a configuration uses its default. kperf's kinds always have one, so keys that kperf requires are required
-    // here, too.
+    // A plugin without a configuration uses its default. kperf's request kinds always have a configuration, so keys
+    // that kperf requires are required here too.
     let config = plugin
         .resolve_config(entry.config.clone())
         .map_err(|error| {
@@ -113,7 +113,7 @@ fn load(
     Ok(checked)
 }
 
-/// Plugins write keys as `shares.create` or `steps[2].name`; this is their JSON pointer.
+/// Converts a key path from a plugin, such as `shares.create` or `steps[2].name`, to a JSON pointer.
 fn pointer(key: &str) -> String {
     let key = key.replace('~', "~0").replace('/', "~1");
     let steps = key.split(['.', '[']);
@@ -121,8 +121,8 @@ fn pointer(key: &str) -> String {
     steps.map(|step| format!("/{step}")).collect()
 }
 
-/// Opens a generator once, so that an error in its configuration is known, with its line, before there is any connection. True if
-/// it sends requests in the names of other users.
+/// Opens a generator once, so that configuration errors are reported with their lines before any connection is made.
+/// Returns whether the generator impersonates other users.
 fn open_once(
     profile: &Profile,
     entry: &profile::Entry,
@@ -169,7 +169,7 @@ fn open_once(
     Err(Exit::Plugin.because(anyhow!("{place}{error}")))
 }
 
-/// Names the flags in an error that has no file.
+/// Adds the relevant flags to an error if the profile is not from a file.
 fn of_flags(profile: &Profile, plugin: &str, error: ProfileError) -> anyhow::Error {
     if profile.is_from_file() {
         error.into()

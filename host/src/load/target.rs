@@ -1,4 +1,4 @@
-//! Where a run goes: a cluster, or the simulator in this process.
+//! The target of a run: a cluster, or the in-process simulator.
 
 use std::sync::Arc;
 
@@ -18,7 +18,7 @@ use crate::{
     terminal::say,
 };
 
-/// The target as the user's flags name it.
+/// The target as selected by the user's flags.
 #[derive(Clone, Debug)]
 pub enum TargetChoice {
     Cluster(ClusterChoice),
@@ -38,7 +38,8 @@ pub struct ClusterChoice {
 }
 
 impl TargetChoice {
-    /// Reads the run's credentials, so that [`kperf_cluster::target::secrets`] knows them. Runs no credential plugin.
+    /// Reads the run's credentials, so that they are registered with [`kperf_cluster::target::secrets`]. Runs no exec
+    /// credential plugin.
     pub fn read_credentials(&self) -> anyhow::Result<()> {
         if let Self::Cluster(cluster) = self {
             kperf_cluster::kube_config(&cluster.source)?;
@@ -47,24 +48,24 @@ impl TargetChoice {
     }
 }
 
-/// A target that can be dialled.
+/// A resolved target that is ready for connections.
 #[derive(Clone)]
 pub struct RunTarget {
     /// True for the simulator, in this process or in another one.
     pub is_simulator: bool,
-    /// For the engine, and for set-up, watches and clean-up, which are never part of a measured load.
+    /// Used by the engine, and for setup, watches and cleanup, which are never part of a measured load.
     pub server: Target,
-    /// Names the kubeconfig's context or the flag, for messages. Holds no secrets.
+    /// Names the kubeconfig context or the flag, for messages. Contains no secrets.
     pub description: String,
     pub warnings: Vec<String>,
-    /// The same target as kube's configuration, for programs that are given a kubeconfig.
+    /// The same target as a `kube` configuration, for programs that need a kubeconfig.
     pub config: kube::Config,
     /// The simulator stops when the last clone is dropped.
     sim: Option<Arc<Sim>>,
 }
 
 impl RunTarget {
-    /// A client for the target's API, whose calls must run in `waiter`. It opens no connection yet.
+    /// Creates an API client, whose calls must run on `runtime`. No connection is opened yet.
     pub fn cluster(&self, waiter: &Waiter) -> anyhow::Result<Cluster> {
         let _within = waiter.enter();
         Cluster::new(&self.server).map_err(|error| anyhow!("{}: {error}", self.description))
@@ -80,8 +81,8 @@ impl RunTarget {
 /// Name of the context in the kubeconfig that the simulator writes.
 const SIMULATOR_CONTEXT: &str = "kperf-sim";
 
-/// Reads kubeconfig and credentials, or starts the simulator. This is the only way to a cluster, so every command rejects
-/// a protected context and prints its target before the first request.
+/// Reads the kubeconfig and credentials, or starts the simulator. This is the only way to reach a cluster, so every
+/// command rejects a protected context and prints its target before the first request.
 pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
     let (loaded, sim) = match choice {
         TargetChoice::Cluster(cluster) => (admit(cluster)?, None),
@@ -107,7 +108,7 @@ pub fn resolve(choice: &TargetChoice) -> Result<RunTarget, Failed> {
     })
 }
 
-/// The checks and the message of [`resolve`], for a command whose child processes contact the cluster.
+/// Runs the checks of [`resolve`] and prints the target, for a command whose child processes contact the cluster.
 pub fn announce(choice: &TargetChoice) -> Result<(), Failed> {
     match choice {
         TargetChoice::Cluster(cluster) => admit(cluster).map(drop),

@@ -1,4 +1,4 @@
-//! The end of a network benchmark, wherever it ran: report, text and exit code.
+//! Concludes a local or cluster network benchmark: builds the report, the text summary and the exit code.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -19,14 +19,14 @@ use crate::process::exit::Exit;
 #[derive(Debug)]
 pub struct Conclusion {
     pub summary: report::Report,
-    /// Tables, thresholds and tolerances, for people.
+    /// The human-readable tables, thresholds and tolerances.
     pub text: String,
-    /// If all outputs are delivered.
+    /// The exit code, provided that all outputs are delivered.
     pub exit: Exit,
 }
 
-/// Judges a run and makes its report. Each tolerance is a threshold for each pair, as a ratio to the reference: `pod
-/// within 10% of host` is kept from 0.9 on.
+/// Evaluates a run and builds its report. Each tolerance becomes one threshold per pair, as a ratio to the reference:
+/// `pod within 10% of host` passes at 0.9 and above.
 pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Conclusion {
     let mut results = results(facts, run);
     let checks: Vec<net::Check> = limits
@@ -93,7 +93,7 @@ fn kept(passed: bool) -> &'static str {
     if passed { "kept  " } else { "MISSED" }
 }
 
-/// The tolerance, with the pair and the parameters that it was judged for.
+/// Names the tolerance, with the pair and the parameters for which it was evaluated.
 fn title(check: &net::Check) -> String {
     let mut title = check.tolerance.clone();
     if !check.client.is_empty() {
@@ -152,7 +152,7 @@ fn threshold(check: &net::Check) -> report::Threshold {
     }
 }
 
-/// For tolerances without a certain answer.
+/// Returns a finding if a tolerance was not measured or its result is not statistically significant.
 fn finding(check: &net::Check) -> Option<report::Finding> {
     let (severity, code) = match &check.outcome {
         net::Outcome::NotMeasured { .. } => (Severity::Error, "network/tolerance-not-measured"),
@@ -168,7 +168,7 @@ fn finding(check: &net::Check) -> Option<report::Finding> {
     ))
 }
 
-/// From the start to the end of the last task.
+/// The time from the start of the run to the end of its last task.
 fn length(facts: &RunFacts, run: &net::NetworkRun) -> Option<Duration> {
     let last = run.tasks.iter().filter_map(|task| task.ended_unix_ms).max();
     match last {
@@ -179,8 +179,8 @@ fn length(facts: &RunFacts, run: &net::NetworkRun) -> Option<Duration> {
     }
 }
 
-/// Means of the samples are metrics `network_…` with the labels of their pair. Failures are findings, and metrics
-/// `network_error`.
+/// Converts a run to results. Sample means become `network_…` metrics with the labels of their pair. Failures become
+/// findings and `network_error` metrics.
 fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
     let mut results = Results {
         ended: Some(match run.end {
@@ -229,7 +229,7 @@ fn metric(name: &str, value: f64, unit: &str, labels: &report::Labels) -> report
     }
 }
 
-/// Adds the number of samples of each pair, and its first error.
+/// Adds the sample count and the first error of each pair.
 fn samples(run: &net::NetworkRun, results: &mut Results) {
     let mut pairs: BTreeMap<_, Pair<'_>> = BTreeMap::new();
     for task in &run.tasks {
@@ -266,7 +266,7 @@ fn samples(run: &net::NetworkRun, results: &mut Results) {
     }
 }
 
-/// The tasks of a pair by one path and with one set of parameters.
+/// Counts the tasks of one pair, for one path and one set of parameters.
 #[derive(Default)]
 struct Pair<'a> {
     tasks: u32,
@@ -274,7 +274,7 @@ struct Pair<'a> {
     error: Option<&'a net::ToolError>,
 }
 
-/// Path and parameters, for people; either may be empty.
+/// Formats a path and its parameters for messages. Either may be empty.
 pub(super) fn by(path: &str, variant: &str) -> String {
     let mut text = String::new();
     if !path.is_empty() {
@@ -286,8 +286,8 @@ pub(super) fn by(path: &str, variant: &str) -> String {
     text
 }
 
-/// Labels as in the metrics of network-tools, without addresses. The path is called `traffic_path`, since some tools
-/// have a label `path` of their own.
+/// Returns the labels that the metrics of network-tools use, without the addresses. The path is called `traffic_path`,
+/// because some tools have their own `path` label.
 fn pair(
     run: &net::NetworkRun,
     client: &str,

@@ -1,4 +1,4 @@
-//! Hands progress and results of an orchestrator over to the command that launched it.
+//! Publishes an orchestrator's progress and results to the command that launched it.
 
 use std::time::Duration;
 
@@ -6,9 +6,9 @@ use kperf_pods::{DeliverError, Mail, MailState, Store, network::REPORT_PARTS};
 use tokio::{sync::watch, task::JoinHandle, time::sleep};
 use tracing::warn;
 
-/// Between two messages, each of which is a request to the API server.
+/// Minimum interval between messages, each of which is a request to the API server.
 const PAUSE: Duration = Duration::from_millis(500);
-/// Longer messages are cut.
+/// Longer messages are truncated.
 const MAX_MESSAGE_BYTES: usize = 4096;
 /// The orchestrator is the only writer of its store.
 const ORCHESTRATOR: u32 = 0;
@@ -26,12 +26,12 @@ pub struct ProgressStore(Store);
 enum News {
     #[default]
     None,
-    /// For people. A new line replaces one that has not been sent yet.
+    /// A human-readable progress line. A new line replaces one that has not been sent yet.
     Line(String),
     End,
 }
 
-/// Never waits.
+/// Sends progress lines to the publisher without blocking.
 #[derive(Clone)]
 pub struct ProgressSender(watch::Sender<News>);
 
@@ -42,7 +42,7 @@ impl ProgressSender {
 }
 
 impl ProgressPublisher {
-    /// Needs a tokio runtime.
+    /// Must be called within a tokio runtime.
     pub fn start(store: Store) -> Self {
         let store = ProgressStore(store);
         let (news, heard) = watch::channel(News::None);
@@ -58,10 +58,10 @@ impl ProgressPublisher {
         ProgressSender(self.news.clone())
     }
 
-    /// Waits for a message that is being sent, so that it does not replace the results.
+    /// Stops publishing. Waits for a message in flight, so that the message cannot overwrite the results.
     pub async fn end(self) -> ProgressStore {
         self.news.send_replace(News::End);
-        // An error is a panic of the task, which then sends no more messages.
+        // An error means that the task panicked, so it sends no more messages either.
         let _ = self.telling.await;
         self.store
     }
@@ -101,7 +101,7 @@ async fn tell(store: ProgressStore, mut heard: watch::Receiver<News>) {
                 let mail = mail(MailState::Ready, &line);
                 match store.0.post(ORCHESTRATOR, &mail).await {
                     Ok(()) => failed = false,
-                    // Progress is not needed for the run, so warn once and go on.
+                    // The run does not depend on progress messages, so warn once and continue.
                     Err(error) if !failed => {
                         failed = true;
                         warn!("{error}");

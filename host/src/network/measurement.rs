@@ -1,4 +1,4 @@
-//! The document that says what a network benchmark measures, on this machine or in a cluster.
+//! The configuration of a network benchmark, for local and cluster runs.
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -25,7 +25,7 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
-/// As a file this is YAML or JSON:
+/// The configuration of a network benchmark. The file format is YAML or JSON:
 ///
 /// ```yaml
 /// benchmark: iperf3-tcp
@@ -39,30 +39,30 @@ use crate::{
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Measurement {
-    /// Name of a bundled tool, or a plugin file.
+    /// The name of a built-in tool, or the path of a plugin file.
     pub benchmark: String,
     /// Parameters of the tool that differ from their defaults.
     #[serde(default, skip_serializing_if = "Map::is_empty")]
     pub parameters: Map<String, Value>,
-    /// Every combination is measured. The last parameter changes fastest.
+    /// Parameters to vary. Every combination is measured, and the last parameter changes fastest.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub vary: Vec<Axis>,
-    /// Samples of each pair, by each path and with each combination of parameters.
+    /// The number of samples for each pair, path and parameter combination.
     #[serde(default = "one")]
     pub samples: u32,
-    /// Least time limit of one task; the tool may ask for more.
+    /// The minimum timeout of one task. The tool may request a longer timeout.
     #[serde(default = "ten")]
     pub task_limit_seconds: u64,
-    /// Pairs and paths that are measured.
+    /// The pairs and paths to measure.
     #[serde(default)]
     pub pairs: Selection,
     /// How much worse one path may be than another: `pod within 10% of host`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub tolerances: Vec<Tolerance>,
-    /// Limits on results, as in profiles: `network_bandwidth_bits_per_second >= 1000000000`.
+    /// Thresholds on the results, as in profiles: `network_bandwidth_bits_per_second >= 1000000000`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub thresholds: Vec<String>,
-    /// Names of programs that workers may run beside those of the bundled tools.
+    /// Names of programs that workers may run, in addition to those of the built-in tools.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub allow: Vec<String>,
 }
@@ -70,7 +70,7 @@ pub struct Measurement {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct Axis {
-    /// In the tool's configuration.
+    /// A key in the tool's configuration.
     pub parameter: String,
     pub values: Vec<Value>,
 }
@@ -87,15 +87,15 @@ fn ten() -> u64 {
 #[error("{file}: {message}")]
 pub struct MeasurementError {
     pub file: String,
-    /// With the place in the file.
+    /// Includes the position in the file.
     pub message: String,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Limits {
-    /// On metrics of the report.
+    /// Thresholds on the report's metrics.
     pub thresholds: Vec<ThresholdSpec>,
-    /// Between paths.
+    /// Tolerances between paths.
     pub tolerances: Vec<Tolerance>,
 }
 
@@ -112,22 +112,22 @@ impl Limits {
     }
 }
 
-/// A measurement with a loaded tool and checked settings.
+/// A measurement whose tool is loaded and whose settings are validated.
 pub struct Prepared {
     pub plugin: Arc<Plugin>,
-    /// As in results, such as `iperf3-tcp`.
+    /// The tool's name in results, such as `iperf3-tcp`.
     pub benchmark: String,
-    /// The tool with every combination of the parameters that vary; at least one.
+    /// One tool instance for each combination of the varied parameters. Never empty.
     pub variants: Vec<Variant>,
     /// The commands, ports and mesh support of each variant, for the address `127.0.0.1`.
     pub plans: Vec<Plan>,
     /// The reading that tables show.
     pub main_metric: String,
-    /// Of each pair.
+    /// The number of samples per pair.
     pub samples: u32,
-    /// The least one.
+    /// The minimum timeout of one task.
     pub task_limit: Duration,
-    /// Pairs and paths that are measured.
+    /// The pairs and paths to measure.
     pub selection: Selection,
     pub limits: Limits,
     /// Programs that workers may run.
@@ -135,7 +135,7 @@ pub struct Prepared {
 }
 
 impl Measurement {
-    /// YAML or JSON.
+    /// Reads a YAML or JSON file.
     pub fn read(path: &Path) -> Result<Self, MeasurementError> {
         let name = path.display().to_string();
         match file::read(path, Kind::MEASUREMENT) {
@@ -147,7 +147,7 @@ impl Measurement {
         }
     }
 
-    /// YAML or JSON. `file` is for messages.
+    /// Parses YAML or JSON. `file` is only used in error messages.
     pub fn parse(text: &str, file: &str) -> Result<Self, MeasurementError> {
         profile::from_yaml(text).map_err(|error| MeasurementError {
             file: file.to_owned(),
@@ -155,13 +155,13 @@ impl Measurement {
         })
     }
 
-    /// As JSON, which [`Measurement::parse`] reads.
+    /// Serialises the measurement as JSON, which [`Measurement::parse`] accepts.
     pub fn to_text(&self) -> String {
-        // Strings, numbers and lists can always be written.
+        // Serialising strings, numbers and lists cannot fail.
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
 
-    /// Loads the tool, and checks all that can be checked without workers.
+    /// Loads the tool, and validates everything that does not need workers.
     pub fn prepare(&self, plugins: &mut Plugins) -> Result<Prepared, Failed> {
         let plugin = load_tool(plugins, &self.benchmark)?;
         let refused = |error: ToolError| {
@@ -206,7 +206,7 @@ impl Measurement {
         })
     }
 
-    /// A tolerance for a path that is not measured could never be kept, so refuse it before the run.
+    /// A tolerance on a path that is not measured could never pass, so reject it before the run.
     fn check_tolerances(&self) -> anyhow::Result<()> {
         let paths = &self.pairs.paths;
         for tolerance in &self.tolerances {
@@ -224,7 +224,7 @@ impl Measurement {
         Ok(())
     }
 
-    /// The tool with every combination of the parameters that vary.
+    /// Opens one tool instance for each combination of the varied parameters.
     fn variants(&self, plugin: &Arc<Plugin>) -> anyhow::Result<Vec<Variant>> {
         let mut axes: Vec<(String, Vec<Value>)> = Vec::new();
         for Axis { parameter, values } in &self.vary {
@@ -266,8 +266,8 @@ impl Measurement {
 }
 
 impl Prepared {
-    /// Options for an orchestrator on this machine, with its state in `directory`. Callers change them for other
-    /// places.
+    /// Returns the options for a local orchestrator with its state in `directory`. Callers adjust them to run
+    /// elsewhere.
     pub fn options(&self, workers: usize, directory: &Path) -> OrchestratorOptions {
         OrchestratorOptions {
             listen: ([127, 0, 0, 1], 0).into(),
@@ -289,7 +289,7 @@ impl Prepared {
     }
 }
 
-/// Merges objects, and replaces other values.
+/// Merges objects recursively, and replaces all other values.
 fn merge(base: &mut Map<String, Value>, over: &Map<String, Value>) {
     for (key, value) in over {
         match (base.get_mut(key), value) {
@@ -301,7 +301,7 @@ fn merge(base: &mut Map<String, Value>, over: &Map<String, Value>) {
     }
 }
 
-/// `name` may be a file.
+/// Loads a tool plugin by name or file path.
 pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Failed> {
     let flag = flag("--benchmark", name);
     let plugin = plugins
@@ -317,7 +317,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Faile
     Ok(plugin)
 }
 
-/// The name of a tool in results.
+/// Returns the name under which a tool appears in results.
 pub fn result_name(plugin: &Plugin) -> String {
     plugin.info().name.replace('_', "-")
 }

@@ -1,8 +1,8 @@
-//! Events of a network benchmark as lines for people.
+//! Formats the events of a network benchmark as human-readable progress lines.
 
 use kperf_network::orchestrator::Progress;
 
-/// None for events that need no line.
+/// Returns `None` for events that are not shown.
 pub fn progress_line(progress: Progress<'_>) -> Option<String> {
     Some(match progress {
         Progress::Registered { workers, expected } => format!("{workers} of {expected} workers"),

@@ -1,5 +1,5 @@
-//! Measurements of a network benchmark as tables for people. Workers' names come from outside, so no line begins with
-//! one.
+//! Renders the measurements of a network benchmark as human-readable tables. Worker names are untrusted, so no line
+//! starts with one.
 
 use std::collections::HashMap;
 
@@ -8,14 +8,14 @@ use kperf_text::{Amount, Page};
 
 use super::conclusion::by;
 
-/// Characters; a wider matrix is shown as a list of pairs.
+/// In characters. A wider matrix is shown as a list of pairs.
 const WIDEST: usize = 160;
 
 /// Client, server, path and variant.
 type Key<'a> = (&'a str, &'a str, &'a str, &'a str);
 
-/// The main metric as a matrix of pairs, one for each path and variant. Then the nodes of the workers, if there are
-/// several.
+/// Renders the main metric as one client/server matrix per path and variant, followed by the workers' nodes if there
+/// are several.
 pub fn table(run: &net::NetworkRun) -> Page {
     let summaries = run.summaries();
     let cells = Cells::of(run, &summaries);
@@ -158,7 +158,7 @@ fn width<'a>(texts: impl Iterator<Item = &'a str>) -> usize {
     texts.map(|text| text.chars().count()).max().unwrap_or(0)
 }
 
-/// Nodes and zones of workers, if there are several nodes.
+/// Writes the node and zone of each worker, if there are several nodes.
 fn places(out: &mut Page, run: &net::NetworkRun) {
     let mut nodes: Vec<_> = run.workers.iter().map(|worker| &worker.hostname).collect();
     nodes.sort();

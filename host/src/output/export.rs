@@ -1,7 +1,7 @@
-//! Exporter plugins get intervals during the run and the whole report at its end, never on the hot path.
+//! Runs exporter plugins. They receive intervals during the run and the full report at the end, never on the hot path.
 //!
-//! Exporters live on one thread of their own. One that fails is named in the result and does not touch
-//! the others, the run, or the terminal summary.
+//! All exporters run on one dedicated thread. A failed exporter is named in the result, and does not affect other
+//! exporters, the run or the terminal summary.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -24,13 +24,13 @@ use crate::{
 
 /// How long a run waits for a checkpoint. The exporters' thread may be waiting for a server.
 const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long all deliveries to URLs may go on after a signal.
+/// Total time that deliveries to URLs may take after a signal.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
-/// How long intervals may take to reach a URL after a signal. The files wait meanwhile.
+/// Time that sending intervals to a URL may take after a signal. File outputs are blocked meanwhile.
 const INTERVALS_GRACE: Duration = Duration::from_secs(2);
 const CANCELLED: &str = "no response in time after the run was interrupted";
 
-/// One `--output`: an exporter, its configuration and where it writes.
+/// One `--output`: an exporter, its configuration and its destination.
 #[derive(Clone)]
 pub struct ExportTarget {
     /// As written in `--output`, without the destination.
@@ -42,7 +42,7 @@ pub struct ExportTarget {
 }
 
 impl ExportTarget {
-    /// True if the exporter can run twice without side effects, the second result replacing the first.
+    /// Returns whether the exporter can run twice without side effects, with the second result replacing the first.
     fn takes_checkpoints(&self) -> bool {
         let Destination::File(path) = &self.destination else {
             return false;
@@ -62,13 +62,13 @@ impl ExportTarget {
     }
 }
 
-/// What became of the outputs.
+/// The result of writing all outputs.
 #[derive(Default)]
 #[must_use]
 pub struct Delivered {
-    /// Names of outputs that were not wholly written, each with the reason.
+    /// The name and the error of each output that was not written completely.
     failures: Vec<(String, String)>,
-    /// Names the file with a report that could not be delivered, and the command that delivers it again.
+    /// A message that names the fallback file of an undelivered report, and the command that exports it again.
     kept: Option<String>,
 }
 
@@ -76,7 +76,7 @@ enum Message {
     Interval(Box<report::Interval>),
     /// A provisional report. The sender is dropped once the report is written.
     Checkpoint(Box<report::Report>, std::sync::mpsc::Sender<()>),
-    /// The report, and the runs that it compares if it is a comparison.
+    /// The final report and, for a comparison, the compared runs.
     Finish(Box<report::Report>, Vec<report::Report>),
 }
 
@@ -88,7 +88,7 @@ pub struct Exports {
 }
 
 impl Exports {
-    /// Opens every exporter, so that a wrong configuration, and a place that cannot be written, are known before anything
+    /// Opens every exporter, so that an invalid configuration or an unwritable destination is reported before anything
     /// is measured.
     pub fn begin(outputs: Vec<ExportTarget>, run_id: &str) -> Result<Self, Failed> {
         Self::begin_with_labels(outputs, run_id, &[])
@@ -127,12 +127,12 @@ impl Exports {
         Ok(exports)
     }
 
-    /// True if an exporter writes to standard output: text for people goes to standard error then.
+    /// Returns whether an exporter writes to standard output. Human-readable text then goes to standard error.
     pub fn are_on_stdout(&self) -> bool {
         self.are_on_stdout
     }
 
-    /// Takes the intervals that the engine measures.
+    /// Returns a handle that passes the engine's intervals to the exporters.
     pub fn feed(&self) -> Feed {
         Feed(self.thread.is_some().then(|| self.messages.clone()))
     }
@@ -147,12 +147,12 @@ impl Exports {
         }
     }
 
-    /// Hands the report to every exporter and waits for them.
+    /// Passes the report to every exporter and waits for them to finish.
     pub fn finish(self, report: report::Report) -> Delivered {
         self.finish_comparison(report, Vec::new())
     }
 
-    /// Hands over the runs that a comparison is about, too, for exporters that show them.
+    /// Like [`Self::finish`], but also passes the compared runs, for exporters that show them.
     pub fn finish_comparison(
         mut self,
         report: report::Report,
@@ -169,7 +169,7 @@ impl Exports {
     }
 }
 
-/// The thread of the exporters. Says through `begun` that all are open, or why one is not.
+/// The body of the exporter thread. Reports through `started` whether all exporters could be opened.
 fn work(
     outputs: Vec<ExportTarget>,
     run_id: &str,
@@ -208,7 +208,7 @@ impl Delivered {
             kept: None,
         }
     }
-    /// Says which outputs failed, and where the report is instead. Returns true if none did.
+    /// Prints the failed outputs and the location of the fallback report. Returns true if no output failed.
     #[must_use]
     pub fn say_failures(&self) -> bool {
         for (name, why) in &self.failures {
@@ -221,16 +221,16 @@ impl Delivered {
     }
 }
 
-/// Hands intervals to the exporters, if there are any. Never waits for them.
+/// Sends intervals to the exporters, if there are any. Never blocks.
 #[derive(Clone)]
 pub struct Feed(Option<mpsc::UnboundedSender<Message>>);
 
 impl Feed {
     pub fn interval(&self, measured: &Interval) {
         if let Some(messages) = &self.0 {
-            // As measured, a waiting interval would take a hundred times the memory.
+            // Convert first: a queued interval in the engine's format would take a hundred times as much memory.
             let interval = Box::new(measured::interval(measured));
-            // A closed inbox means the thread is gone; `finish` says so.
+            // A closed channel means that the thread has exited; `finish` reports that.
             messages.send(Message::Interval(interval)).ok();
         }
     }
@@ -304,7 +304,7 @@ impl Open {
         self.failure = sent.and_then(Result::err).map(|error| error.to_string());
     }
 
-    /// Hands over the report. The error has all failures of this output during the run.
+    /// Passes the report to the exporter. The error contains all failures of this output during the run.
     async fn finish(mut self, reports: &Arc<Reports>) -> Result<(), String> {
         if self.is_cancelled {
             return Err(CANCELLED.to_owned());
@@ -314,7 +314,7 @@ impl Open {
         let refused = self.sinks.refused().map(str::to_owned);
         let mut messages: Vec<String> = Vec::new();
         for message in [self.failure, last, refused].into_iter().flatten() {
-            // An exporter that fails because of a refusal quotes it.
+            // An exporter that fails because of a denial quotes the denial.
             if !messages.iter().any(|known| known.contains(&message)) {
                 messages.push(message);
             }
@@ -335,7 +335,7 @@ async fn serve(
     let mut all = Intervals::default();
     let mut count = 0;
     while let Some(message) = inbox.recv().await {
-        // Exporters that are slower than the run get several intervals at once.
+        // Exporters that are slower than the run receive several intervals at once.
         let mut batch = Vec::new();
         let mut next = Some(message);
         while let Some(Message::Interval(mut interval)) =
@@ -356,7 +356,7 @@ async fn serve(
             Some(Message::Checkpoint(mut report, _done)) => {
                 report.intervals = all.clone().into_all();
                 if let Err(error) = write_checkpoint(checkpointed, *report).await {
-                    // The final report reports the failure, if it persists.
+                    // If the failure persists, it is reported with the final report.
                     tracing::debug!("cannot save a provisional report: {error:#}");
                 }
             }
@@ -370,7 +370,7 @@ async fn serve(
             Some(Message::Interval(_)) | None => {}
         }
     }
-    // The run gave up before its end; there is nothing to write.
+    // The run was abandoned before it finished, so there is nothing to write.
     Delivered::default()
 }
 
@@ -395,7 +395,7 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
             return Delivered::none(format!("the report cannot be written as JSON: {error}"));
         }
     };
-    // Files first, so that a server that hangs cannot keep the report from them.
+    // Write files first, so that an unresponsive server cannot block them.
     let (remote, local): (Vec<Open>, Vec<Open>) =
         open.into_iter().partition(|output| output.is_remote);
     let grace = SHUTDOWN_GRACE / u32::try_from(remote.len().max(1)).unwrap_or(u32::MAX);
@@ -422,7 +422,7 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
     }
 }
 
-/// Writes a report that could not be delivered to a file of its own, and says where it is.
+/// Saves an undelivered report to a fallback file. Returns a message with the location.
 pub fn keep(report: &report::Report) -> String {
     let name = format!("kperf-host-{}.json", report.run_id);
     let places = [PathBuf::from(&name), std::env::temp_dir().join(&name)];

@@ -1,4 +1,5 @@
-//! What the user sees during a run, on stderr: a bar on a terminal or, with `--live`, a picture; else a line per interval.
+//! Live progress on standard error: a progress bar on a terminal, a full-screen dashboard with `--live`, or else one
+//! line per interval.
 
 use std::{fmt::Display, time::Duration};
 
@@ -23,21 +24,21 @@ pub use bar::Bar;
 use screen::Screen;
 pub use steps::Steps;
 
-/// A shorter time between two looks at a server says nothing about a second.
+/// Scrapes that are closer together than this give no meaningful per-second rate.
 const SHORTEST_LOOK_SECONDS: f64 = 0.1;
 
-/// An interval, all kinds of requests together.
+/// One interval, aggregated over all request kinds.
 #[derive(Debug)]
 struct Second {
-    /// Since the phase began.
+    /// Time since the start of the phase.
     at: Duration,
-    /// Requests a second.
+    /// Requests per second.
     rate: f64,
     sent: u64,
     response_time: TimeHistogram,
 }
 
-/// Shows progress of one phase after the other.
+/// Shows the progress of the current phase.
 #[derive(Debug)]
 pub struct Live {
     on_terminal: bool,
@@ -50,7 +51,7 @@ pub struct Live {
 }
 
 impl Live {
-    /// `plain` forbids the bar.
+    /// `plain` disables the progress bar.
     pub fn new(plain: bool) -> Self {
         Self {
             on_terminal: has_colours(plain),
@@ -63,17 +64,17 @@ impl Live {
         }
     }
 
-    /// From now on each phase fills the terminal, if there is one.
+    /// Shows later phases as a full-screen dashboard, if there is a terminal.
     pub fn watch(&mut self) {
         self.is_watched = self.on_terminal;
     }
 
-    /// True if there are no bars.
+    /// Returns whether progress bars are disabled.
     pub fn is_plain(&self) -> bool {
         !self.on_terminal
     }
 
-    /// A message for the user, above the bar if there is one.
+    /// Prints a message, above the progress bar if there is one.
     pub fn say(&self, text: &str) {
         match &self.bar {
             Some(bar) => bar.say(text),
@@ -173,11 +174,11 @@ impl Live {
         }
     }
 
-    /// Shows what each instance of the API server did since it was asked before.
+    /// Shows the activity of each API server instance since the previous scrape.
     pub fn server(&self, points: &[Point]) {
         for point in points {
             let elapsed = point.elapsed.as_secs_f64();
-            // A server that has hung answers two requests for its metrics right after each other.
+            // After a stall, a server responds to two scrapes in quick succession.
             if elapsed < SHORTEST_LOOK_SECONDS {
                 continue;
             }

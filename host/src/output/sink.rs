@@ -1,12 +1,12 @@
-//! Destinations of results: files, directories, standard output, URLs.
+//! Output destinations: files, directories, standard output and URLs.
 //!
-//! Input: what the user wrote after `--output NAME=`. Output: [`ExporterSink`], the one destination an exporter is given;
-//! the plugin knows it by name, and neither path nor URL nor credentials ever reach it.
+//! The text after `--output NAME=` becomes an [`ExporterSink`], the only destination that an exporter receives. The
+//! plugin refers to it by name, and never sees the path, the URL or the credentials.
 //!
-//! * [`allowance`]: how much an exporter may write, and how it may name its files in a directory.
-//! * [`file`]: a file appears whole or not at all.
-//! * [`stdout`]: standard output gets its text in one piece at the end, and a terminal gets it as text.
-//! * [`http`]: requests below a URL and nowhere else, with deadlines and retries.
+//! * [`write_policy`]: limits how much an exporter may write, and how it may name files in a directory.
+//! * [`file`]: writes files atomically.
+//! * [`stdout`]: writes to standard output in one piece at the end, sanitised if it is a terminal.
+//! * [`http`]: sends requests only below the given URL, with timeouts and retries.
 
 use std::{path::PathBuf, sync::Arc};
 
@@ -27,15 +27,15 @@ pub use http::{HttpDestination, HttpLimits};
 pub enum Destination {
     /// Standard output.
     Stdout,
-    /// A file; the parent directories are made if need be.
+    /// A file. Missing parent directories are created.
     File(PathBuf),
-    /// A directory, made if need be, in which an exporter names its files itself.
+    /// A directory in which the exporter chooses the file names. Created if it is missing.
     Directory(PathBuf),
-    /// Everything below an `http://` or `https://` URL.
+    /// An `http://` or `https://` URL, including all paths below it.
     Http(HttpDestination),
 }
 
-/// Why a destination cannot be used.
+/// An invalid destination.
 #[derive(Debug, Error, PartialEq, Eq)]
 pub enum DestinationError {
     /// Nothing after the `=`.
@@ -43,18 +43,18 @@ pub enum DestinationError {
         "the destination is empty: give a file, a directory (ending in /), an http(s) URL, or - for stdout"
     )]
     Empty,
-    /// A scheme that is not spoken here.
+    /// An unsupported URL scheme.
     #[error(
         "`{0}://` is not a destination: give a file, a directory (ending in /), an http(s) URL, or - for stdout"
     )]
     Scheme(String),
-    /// A URL that cannot be read. The URL is not repeated: it may hold credentials.
+    /// An invalid URL. The message does not quote the URL, which may contain credentials.
     #[error("the destination URL cannot be used: {0}")]
     Url(String),
 }
 
 impl Destination {
-    /// Reads `-`, a URL, or a path. A path is a directory when it ends in `/` or is one already.
+    /// Parses `-`, a URL or a path. A path is a directory if it ends in `/` or names an existing directory.
     pub fn parse(text: &str) -> Result<Self, DestinationError> {
         match text {
             "" => return Err(DestinationError::Empty),
@@ -81,7 +81,7 @@ impl Destination {
         }
     }
 
-    /// The word an exporter is told: `stdout`, `file`, `directory` or `http`.
+    /// The sink kind that is passed to the exporter: `stdout`, `file`, `directory` or `http`.
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Stdout => "stdout",
@@ -95,20 +95,19 @@ impl Destination {
         matches!(self, Self::Stdout)
     }
 
-    /// Makes the folders that it needs, and tries whether a file can be made there. Whether a URL answers is only known
-    /// when something is sent.
+    /// Creates missing directories, and checks that a file can be created there. URLs are not checked.
     pub fn check(&self) -> Result<(), Failure> {
         let file = match self {
             Self::Stdout | Self::Http(_) => return Ok(()),
             Self::File(path) => path.clone(),
             Self::Directory(path) => path.join(".kperf-check"),
         };
-        // A file that is dropped unfinished leaves nothing behind.
+        // Dropping an unfinished file removes it.
         file::File::create(&file, &Arc::default()).map(drop)
     }
 }
 
-/// Of a URL, only scheme, host and port.
+/// For a URL, shows only scheme, host and port.
 impl std::fmt::Display for Destination {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
@@ -126,7 +125,7 @@ fn is_scheme(text: &str) -> bool {
             .all(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'))
 }
 
-/// The destinations of one exporter: exactly the one the user declared for it.
+/// The sinks of one exporter: only the destination that the user declared for it.
 #[derive(Debug)]
 pub struct ExporterSink {
     destination: Destination,
@@ -135,15 +134,15 @@ pub struct ExporterSink {
 }
 
 impl ExporterSink {
-    /// The name an exporter knows its destination by.
+    /// The name by which an exporter refers to its destination.
     pub const NAME: &'static str = "output";
 
-    /// A destination under [`ExporterSink::NAME`].
+    /// Creates a sink named [`ExporterSink::NAME`].
     pub fn new(destination: Destination) -> Self {
         Self::with_limits(destination, HttpLimits::default())
     }
 
-    /// The same with other deadlines and retries.
+    /// Like [`ExporterSink::new`], with custom timeouts and retries.
     pub fn with_limits(destination: Destination, limits: HttpLimits) -> Self {
         Self {
             destination,
@@ -152,14 +151,14 @@ impl ExporterSink {
         }
     }
 
-    /// The same for an exporter that did not come with the binary: its files in a directory have the id of the run in
-    /// their names.
+    /// Restricts the sink for an untrusted exporter: the names of its files in a directory contain the run ID.
     pub fn of_stranger(mut self, run_id: &str) -> Self {
         self.allowance = Arc::new(Allowance::of_stranger(run_id));
         self
     }
 
-    /// Connects to its server, if it has one, so that a wrong address is known before a run. Nothing is sent.
+    /// Connects to the server of a URL destination, so that a wrong address is reported before the run. Nothing is
+    /// sent.
     pub async fn reach(&self) -> Result<(), Failure> {
         match &self.destination {
             Destination::Http(to) => self.client.reach(to).await,
@@ -167,7 +166,7 @@ impl ExporterSink {
         }
     }
 
-    /// The first request of the exporter that was refused.
+    /// The message of the exporter's first denied operation.
     pub fn refused(&self) -> Option<&str> {
         self.allowance.refused()
     }

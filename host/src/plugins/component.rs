@@ -1,4 +1,4 @@
-//! Makes components of the core modules that compilers of C and Go write.
+//! Converts the core modules that C and Go compilers produce into components.
 
 use std::{fs, path::Path};
 
@@ -10,10 +10,11 @@ use wasm_encoder::{CustomSection, Section as _};
 use wasmparser::{Encoding, Parser, Payload};
 use wit_component::ComponentEncoder;
 
-/// Begins the name of the section that says which world a core module is for.
+/// Name prefix of the custom section that declares the world of a core module.
 const WORLD_SECTION: &str = "component-type";
 
-/// The component of a core module, whose exports name its world. `project` may have the type of the world.
+/// Converts a core module to a component. The module's exports determine its world. The world's type is read from
+/// `project` if it is there.
 pub fn of_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> {
     let mut module = module.to_vec();
     let known = Known::read(&module)?;
@@ -39,7 +40,7 @@ pub fn of_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> 
     encoder.encode()
 }
 
-/// What a core module says of itself.
+/// The exports and metadata of a core module.
 #[derive(Default)]
 struct Known {
     exports: Vec<String>,

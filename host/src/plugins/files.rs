@@ -1,5 +1,5 @@
-//! Files that plugins may read: templates of a benchmark, a log to replay. They are those that the user chose, and a plugin
-//! that did not come with kperf-host is given no credentials of the run, wherever in a file they are.
+//! File access for plugins, such as the templates of a benchmark or a log to replay. Plugins can only read files that
+//! the user chose. A third-party plugin never receives the run's credentials, wherever they appear in a file.
 
 mod guarded;
 mod plain;
@@ -22,15 +22,15 @@ use kperf_text::{
 use self::guarded::{Guarded, refusal};
 use crate::{plugins, process::regular_file};
 
-/// Largest file that is read in one piece.
+/// Maximum size of a file that is read in one piece.
 const MAX_BYTES: u64 = Kind::WORKLOAD.max_bytes();
 
-/// Files that a plugin may read, plugins of its loads among them.
+/// The files that a plugin may read, including the plugins of its loads.
 #[derive(Clone, Debug)]
 pub struct Files {
-    /// The folder of `--files`.
+    /// The directory from `--files`.
     chosen: Option<PathBuf>,
-    /// Where a bundled plugin reads without one.
+    /// The directory that a built-in plugin reads from without `--files`.
     beside: Option<PathBuf>,
     /// A built-in plugin may also read below this directory, by absolute paths.
     working_directory: Option<PathBuf>,
@@ -38,8 +38,9 @@ pub struct Files {
 }
 
 impl Files {
-    /// The folder of `--files`. Without one, a bundled plugin reads below the folder of its `config`, or the working
-    /// directory, for it reads what its configuration names; a stranger's reads nothing.
+    /// `directory` is the value of `--files`. Without it, a built-in plugin may read below the directory of `config` or
+    /// the working directory, because it only reads the files that its configuration names. An untrusted plugin may
+    /// then read nothing.
     pub fn new(folder: Option<&Path>, config: Option<&Path>, is_bundled: bool) -> Self {
         Self {
             chosen: folder.map(Path::to_owned),
@@ -57,7 +58,7 @@ impl Files {
         }
     }
 
-    /// No files: runners on other machines have none of this one's.
+    /// Allows no files. Runners on other machines do not have the local files.
     pub fn none() -> Self {
         Self {
             chosen: None,
@@ -67,7 +68,7 @@ impl Files {
         }
     }
 
-    /// What a plugin of the same run, or of a benchmark's load, may read: never more.
+    /// The access of a plugin in the same run, or in a benchmark's load. It is never wider than `self`.
     pub fn for_plugin(&self, is_bundled: bool) -> Self {
         Self {
             is_bundled: self.is_bundled && is_bundled,
@@ -75,11 +76,11 @@ impl Files {
         }
     }
 
-    /// Reads a file by its path relative to the folder. Symbolic links may lead anywhere below it, not out of it.
+    /// Reads a file by its path relative to the root directory. Symbolic links must stay below that directory.
     ///
     /// # Errors
-    /// `denied` for a path that is absolute, hidden or outside, and for credentials; `not-found`, `too-large`, `invalid`
-    /// for what is no text or no file.
+    /// `denied` for an absolute, hidden or outside path, and for credentials; `not-found`; `too-large`; `invalid` if
+    /// the path is not a regular text file.
     pub(crate) fn read(&self, path: &str) -> Result<String, Failure> {
         let (found, file) = self.open_file(path)?;
         let text = read_text(&found, file)?;
@@ -90,7 +91,7 @@ impl Files {
         Ok(given)
     }
 
-    /// Refuses files in which the run's credentials are kept.
+    /// Opens a file. Denies third-party plugins access to the run's credential files.
     fn open_file(&self, path: &str) -> Result<(PathBuf, File), Failure> {
         let found = self.find(Path::new(path), &path.escape_debug().to_string())?;
         let open = || {
@@ -105,7 +106,8 @@ impl Files {
         }
     }
 
-    /// The content as the plugin gets it. All that plugins read goes through here, so that no credentials reach a stranger's.
+    /// Wraps content for the plugin. All reads go through this function, so that no credentials reach an untrusted
+    /// plugin.
     fn given_out(&self, content: impl Read + Send + 'static, path: &str) -> Box<dyn Read + Send> {
         if self.is_bundled {
             Box::new(content)
@@ -114,12 +116,12 @@ impl Files {
         }
     }
 
-    /// Where a path below the folder leads.
+    /// Resolves a path below the root directory.
     fn find(&self, path: &Path, shown: &str) -> Result<PathBuf, Failure> {
         let folder = self.folder(shown)?;
         let plain = |part: Component<'_>| matches!(part, Component::Normal(_) | Component::CurDir);
         let full = std::path::absolute(folder).unwrap_or_default();
-        // Files of other tools have full paths, too.
+        // The files of other tools may contain absolute paths.
         let roots = [
             Some(full.clone()),
             folder.canonicalize().ok(),
@@ -139,14 +141,15 @@ impl Files {
         found(folder, &folder.join(path), shown)
     }
 
-    /// Stands for the profile of a benchmark's load, which is no file. The load's plugins are named relative to it: those of a
-    /// stranger's benchmark below the folder that it may read.
+    /// A placeholder path for the profile of a benchmark's load, which is not a file. The load's plugin paths are
+    /// relative to it. For an untrusted benchmark, it is in the directory that the benchmark may read.
     pub(crate) fn place_of_load(&self) -> PathBuf {
         let folder = self.chosen.as_deref().filter(|_| !self.is_bundled);
         folder.unwrap_or(Path::new("")).join("profile")
     }
 
-    /// Checks a plugin that a benchmark's load names by its file: `denied` if the benchmark may not read that file.
+    /// Checks a plugin file that a benchmark's load refers to. Returns `denied` if the benchmark may not read that
+    /// file.
     pub(crate) fn check_plugin(&self, path: &Path) -> Result<(), Failure> {
         if self.is_bundled {
             return Ok(());
@@ -155,7 +158,7 @@ impl Files {
         let path = plugins::unpinned(&path);
         let shown = path.escape_debug().to_string();
         let folder = self.folder(&shown)?;
-        // The benchmark may write the full path of the folder, too.
+        // The benchmark may also use the absolute path of the directory.
         let full = std::path::absolute(folder).unwrap_or_default();
         let real = real(folder, &shown)?;
         let path = Path::new(path);
@@ -165,8 +168,8 @@ impl Files {
         Ok(())
     }
 
-    /// Checks a plugin that a benchmark's load names without a path: `denied` to a stranger's benchmark unless the plugin is
-    /// bundled, so that the answer says nothing about files of this machine.
+    /// Checks a plugin name without a path in a benchmark's load. An untrusted benchmark gets `denied` unless the
+    /// plugin is built in, so that the result reveals nothing about local files.
     pub(crate) fn check_name(&self, name: &str) -> Result<(), Failure> {
         if self.is_bundled || kperf_plugins::find(plugins::unpinned(name)).is_some() {
             return Ok(());
@@ -180,8 +183,8 @@ impl Files {
         ))
     }
 
-    /// Checks a plugin that a benchmark's load names by its reference: `denied` to a stranger's benchmark, as the user's account
-    /// would be used at a registry of its choice.
+    /// Checks a registry reference in a benchmark's load. An untrusted benchmark gets `denied`, because it could have
+    /// the user's credentials sent to a registry of its choice.
     pub(crate) fn check_reference(&self, name: &str) -> Result<(), Failure> {
         if self.is_bundled {
             return Ok(());
@@ -209,7 +212,7 @@ impl Files {
 impl DataFiles for Files {
     fn open(&self, path: &str) -> Result<Box<dyn Read + Send>, Failure> {
         let (found, file) = self.open_file(path)?;
-        // The interface promises the bytes of a file; bundled plugins read text, however it was saved.
+        // The interface promises the bytes of the file. Built-in plugins read text, whatever its encoding.
         let content = if self.is_bundled {
             file::stream(file)
         } else {
@@ -220,7 +223,8 @@ impl DataFiles for Files {
     }
 }
 
-/// Where a path leads, if that is below the folder. If not, the answer does not tell whether something is there.
+/// Resolves a path that must be below `root`. For a path outside of it, the error does not reveal whether the file
+/// exists.
 fn found(folder: &Path, path: &Path, shown: &str) -> Result<PathBuf, Failure> {
     let real_folder = real(folder, shown)?;
     for existing in path.ancestors() {
@@ -232,7 +236,7 @@ fn found(folder: &Path, path: &Path, shown: &str) -> Result<PathBuf, Failure> {
         let Ok(below) = real_path.strip_prefix(&real_folder) else {
             return Err(outside(folder, shown, "leads elsewhere"));
         };
-        // A configuration may lie in a home directory, beside credentials.
+        // A configuration may be in a home directory, next to credentials.
         if below.components().any(|part| is_hidden(&part)) {
             return Err(outside(folder, shown, "is hidden"));
         }
@@ -241,7 +245,7 @@ fn found(folder: &Path, path: &Path, shown: &str) -> Result<PathBuf, Failure> {
     real(path, shown)
 }
 
-/// The nearest folder above a folder and a path that begins in it.
+/// The closest common ancestor of `directory` and `path`, where `path` is relative to `directory`.
 fn above_both(folder: &Path, path: &Path) -> PathBuf {
     let mut end = folder.to_owned();
     for part in path.components() {
@@ -269,7 +273,7 @@ fn outside(folder: &Path, shown: &str, why: &str) -> Failure {
     )
 }
 
-/// The folder that a file lies in.
+/// The directory that contains `file`.
 pub fn folder_of(file: &Path) -> PathBuf {
     match file.parent() {
         Some(folder) if !folder.as_os_str().is_empty() => folder.to_owned(),

@@ -1,5 +1,5 @@
-//! `kperf-plugins.lock`, beside a profile: what the plugins are that it names. With it, other bytes under the same name are
-//! refused. Plugins on the command line are checked too: see [`check_argument`].
+//! `kperf-plugins.lock`, next to a profile, pins the digests of the plugins that the profile names. A plugin with
+//! different content is rejected. Plugins on the command line are checked too: see [`check_argument`].
 
 use std::{
     collections::BTreeMap,
@@ -18,16 +18,16 @@ use crate::{
     terminal,
 };
 
-/// Lies in the folder of the file that names the plugins.
+/// The name of the lock file, which is in the directory of the file that names the plugins.
 pub const NAME: &str = "kperf-plugins.lock";
 
 const HEAD: &str = "# Written by `kperf-host plugin lock`. Keep it beside the files that name these plugins: other bytes are refused.\n";
 
-/// The plugins of a folder's files.
+/// The pinned plugins of the files in one directory.
 #[derive(Clone, Debug, Default)]
 pub struct Lock {
     path: PathBuf,
-    /// By the name that the files use; none without a lock file.
+    /// Entries by the plugin name that the files use. `None` if there is no lock file.
     plugins: Option<BTreeMap<String, Locked>>,
 }
 
@@ -36,7 +36,7 @@ pub struct Lock {
 pub struct Locked {
     /// Digest of the component: `sha256:…`.
     pub component: String,
-    /// For one in a registry: the reference that always leads to it.
+    /// For a plugin from a registry: the reference by digest.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reference: Option<String>,
 }
@@ -49,7 +49,7 @@ enum Location {
 }
 
 impl Location {
-    /// A relative path starts at `directory`. `None` if there is no such file.
+    /// Resolves a relative path against `directory`. Returns `None` if there is no such file.
     fn from_name(name: &str, directory: &Path) -> Option<Self> {
         if is_reference(name) {
             return name.parse().ok().map(Self::Registry);
@@ -97,7 +97,7 @@ impl Lock {
         Self::beside(Path::new(NAME))
     }
 
-    /// The lock for a file that names plugins. Without one, every plugin fits.
+    /// Reads the lock file next to `file`. Without a lock file, every plugin passes.
     pub fn beside(file: &Path) -> anyhow::Result<Self> {
         let path = file.with_file_name(NAME);
         let plugins = if path.exists() {
@@ -109,7 +109,7 @@ impl Lock {
         Ok(Self { path, plugins })
     }
 
-    /// Checks a loaded plugin under the name that the file has for it.
+    /// Checks a loaded plugin against the entry for `name`, as written in the profile.
     pub fn check(&self, name: &str, plugin: &Plugin) -> anyhow::Result<()> {
         let Some(plugins) = &self.plugins else {
             return Ok(());
@@ -146,7 +146,7 @@ impl Lock {
         }
     }
 
-    /// Locks a plugin as it is now.
+    /// Pins a plugin to its current digest.
     pub fn pin(&mut self, name: &str, plugin: &Plugin, found: &Found) {
         let locked = Locked {
             component: format!("sha256:{}", plugin.sha256()),
@@ -156,7 +156,8 @@ impl Lock {
         plugins.insert(name.to_owned(), locked);
     }
 
-    /// Writes the file. A link in its place becomes a file: in a stranger's repository it may lead to any file of the user.
+    /// Writes the lock file. A symbolic link is replaced by a regular file, because a link in an untrusted repository
+    /// could point to any of the user's files.
     pub fn write(&self) -> anyhow::Result<()> {
         let plugins = serde_yaml::to_string(&self.plugins.clone().unwrap_or_default())?;
         let path = self.path.display();

@@ -1,4 +1,4 @@
-//! The component that was probably meant where a plugin's file is missing.
+//! Suggests a similarly named component when a plugin file is missing.
 
 use std::{
     fs,
@@ -7,14 +7,14 @@ use std::{
 
 use crate::terminal::closest::closest;
 
-/// Where builds leave components, from the folder of a project.
+/// Build output directories, relative to a project.
 const BUILT_IN: [&str; 3] = [
     "",
     "target/wasm32-wasip2/release",
     "target/wasm32-wasip2/debug",
 ];
 
-/// A component of a similar name beside `missing`, in a project of that name, or in the working directory.
+/// Finds a component with a similar name next to `missing`, in a project of that name, or in the working directory.
 pub(super) fn built(missing: &Path) -> Option<PathBuf> {
     let beside = missing.parent().unwrap_or(Path::new(""));
     let projects = [beside, &missing.with_extension(""), Path::new("")];
@@ -36,7 +36,7 @@ fn components(folder: &Path) -> impl Iterator<Item = PathBuf> {
     files.filter(|file| file.extension().is_some_and(|ending| ending == "wasm") && file.is_file())
 }
 
-/// Cargo writes `_` for each `-` in the name of a package.
+/// Cargo replaces each `-` in a package name with `_`.
 fn name(file: &Path) -> String {
     let stem = file.file_stem().unwrap_or_default();
     stem.to_string_lossy().replace('-', "_")

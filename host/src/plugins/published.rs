@@ -1,4 +1,4 @@
-//! Lists of plugins that their authors have published: the project's own, and others of the same format.
+//! Lists of published plugins: the project's own list, and others in the same format.
 
 use std::path::Path;
 
@@ -11,7 +11,7 @@ use super::registry::Reference;
 
 const OF_PROJECT: &str = include_str!("published.yaml");
 
-/// An entry of a list. `plugin inspect --entry` writes it.
+/// A list entry, as written by `plugin inspect --entry`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Published {
@@ -19,15 +19,15 @@ pub struct Published {
     pub version: String,
     pub world: String,
     pub summary: String,
-    /// By the digest of its manifest, so that a moved tag changes nothing.
+    /// The reference by manifest digest, so that moving a tag has no effect.
     pub reference: String,
-    /// Of the component.
+    /// The digest of the component.
     pub sha256: String,
-    /// None if they depend on a configuration that the plugin has no default for.
+    /// The required grants. `None` if they depend on a configuration for which the plugin has no default.
     pub grants: Option<Vec<Grant>>,
 }
 
-/// The entries of the list in a file, or of the project's list as it was when this program was built.
+/// Reads the list in a file, or else the project's list that was embedded at build time.
 pub fn read(list: Option<&Path>) -> anyhow::Result<Vec<Published>> {
     let Some(path) = list else {
         return parse(OF_PROJECT).context("the list of published plugins");

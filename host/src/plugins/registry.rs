@@ -1,7 +1,7 @@
-//! Plugins from registries: `oci://ghcr.io/acme/hot-pods:1.2`.
+//! Plugins from OCI registries, such as `oci://ghcr.io/acme/hot-pods:1.2`.
 //!
-//! `reference` reads the name, `client` asks the registry as `account` and `authorities` allow, `artifact` knows how a
-//! component lies there, `kept` has what was fetched before.
+//! `reference` parses the name. `client` sends the requests, using `credentials` and `ca_certs`. `artifact` defines the
+//! layout of a component in a registry. `cache` stores earlier downloads.
 
 mod account;
 mod artifact;
@@ -32,16 +32,16 @@ use crate::{process::waiter::Waiter, terminal};
 /// A component from a registry.
 #[derive(Debug)]
 pub(crate) struct Fetched {
-    /// Of its manifest, as references name it: `sha256:…`.
+    /// The digest of the manifest, as used in references: `sha256:…`.
     pub(crate) digest: String,
     pub(crate) component: Vec<u8>,
 }
 
-/// What this process has fetched: a tag stands for the same bytes until the process ends.
+/// The components that this process has fetched. A tag resolves to the same bytes until the process exits.
 static FETCHED: LazyLock<Mutex<BTreeMap<Reference, Arc<Fetched>>>> = LazyLock::new(Mutex::default);
 
-/// The component that a reference stands for. One named by its digest is fetched once, and kept in `folder`. For a tag the
-/// registry is asked each time; if it cannot be reached, the tag means what it meant the last time.
+/// Fetches the component for a reference. A reference by digest is downloaded once and cached in `cache_dir`. A tag is
+/// resolved by the registry each time; if the registry is unreachable, the last known digest is used.
 pub(crate) fn fetch(
     reference: &Reference,
     folder: Option<PathBuf>,
@@ -56,7 +56,7 @@ pub(crate) fn fetch(
     Ok(found)
 }
 
-/// Writes a plugin into a registry, and returns the reference by its digest.
+/// Pushes a plugin to a registry, and returns the reference by digest.
 pub(crate) fn push(
     reference: &Reference,
     plugin: &Plugin,
@@ -78,11 +78,11 @@ pub(crate) fn push(
     Ok(by_digest)
 }
 
-/// A plugin that is being fetched.
+/// The state of one fetch.
 struct Fetching<'a> {
     reference: &'a Reference,
     kept: Kept,
-    /// None as long as `kept` has everything.
+    /// Created on the first cache miss.
     registry: Option<Client>,
 }
 
@@ -118,7 +118,7 @@ impl<'a> Fetching<'a> {
         Ok(Fetched { digest, component })
     }
 
-    /// With its digest.
+    /// Returns the digest and the bytes of a manifest.
     async fn manifest(&mut self, reference: &Reference) -> anyhow::Result<(String, Vec<u8>)> {
         let kept = |kept: &Kept, digest: String| {
             let manifest = kept.blob(&digest, MAX_MANIFEST_BYTES)?;
@@ -157,7 +157,8 @@ impl<'a> Fetching<'a> {
     }
 }
 
-/// Does work on a thread of its own: plugins are also looked for inside asynchronous tasks, where nothing may wait.
+/// Runs a future on a separate thread, because plugins are also resolved inside async tasks, which must not start a
+/// nested runtime.
 fn wait<T: Send>(work: impl Future<Output = anyhow::Result<T>> + Send) -> anyhow::Result<T> {
     let run = || Waiter::new()?.wait(work);
     std::thread::scope(|scope| match scope.spawn(run).join() {
@@ -166,7 +167,7 @@ fn wait<T: Send>(work: impl Future<Output = anyhow::Result<T>> + Send) -> anyhow
     })
 }
 
-/// As manifests and references write it.
+/// Formats the digest of `bytes` as in manifests and references.
 fn digest(bytes: &[u8]) -> String {
     format!("sha256:{}", sha256(bytes))
 }

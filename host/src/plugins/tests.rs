@@ -37,7 +37,7 @@ fn a_path_is_a_file() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("quorum_list");
     let path = path.to_str().unwrap();
-    // Not the bundled one of the same name.
+    // A missing file does not fall back to the built-in plugin of the same name.
     assert!(find(path).unwrap_err().to_string().contains(path));
     std::fs::write(path, b"mine").unwrap();
     let found = find(path).unwrap();

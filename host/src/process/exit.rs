@@ -1,4 +1,4 @@
-//! Exit codes. The README repeats their table.
+//! Exit codes. The README has a copy of their table.
 
 use std::{fmt, process::ExitCode};
 
@@ -6,7 +6,7 @@ use kperf_cluster::api::{ApiFailure, Code};
 use kperf_pods::LaunchError;
 use kperf_report::Outcome;
 
-/// [`Exit::TABLE`] says what each code means.
+/// See [`Exit::TABLE`] for the meaning of each code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub enum Exit {
@@ -23,7 +23,7 @@ pub enum Exit {
 }
 
 impl Exit {
-    /// For `--help` and the README.
+    /// The meaning of each code, for `--help` and the README.
     pub const TABLE: &[(Exit, &str)] = &[
         (Exit::Success, "everything that was asked for was done"),
         (
@@ -64,9 +64,9 @@ impl Exit {
         ),
     ];
 
-    /// The code of a measurement with several problems, in this order: the measurement failed or was interrupted
-    /// (`verdict`); objects are left, which the user has to remove; a limit was missed (`verdict`); results were not
-    /// written.
+    /// Selects the exit code of a measurement that may have several problems. In order of precedence: an error or an
+    /// interruption (`result`); leftover objects, which the user must remove; a failed threshold (`result`); unwritten
+    /// outputs.
     #[must_use]
     pub fn of_measurement(verdict: Exit, is_written: bool, is_left: bool) -> Exit {
         match verdict {
@@ -76,7 +76,7 @@ impl Exit {
         }
     }
 
-    /// A failure that ends the program with this code.
+    /// Creates an error that ends the program with this code.
     pub fn because(self, error: impl Into<anyhow::Error>) -> Failed {
         Failed {
             exit: self,
@@ -106,8 +106,8 @@ pub struct Failed {
 }
 
 impl fmt::Display for Failed {
-    /// One line, then the causes, numbered if there are several. A cause that the line before already quotes is left
-    /// out.
+    /// Writes one line, followed by the causes, which are numbered if there are several. A cause that the previous line
+    /// already quotes is omitted.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}", self.error)?;
         let mut said = self.error.to_string();
@@ -154,7 +154,7 @@ impl From<LaunchError> for Failed {
     }
 }
 
-/// Returns a failure with [`Exit::Usage`], as `anyhow::bail!` returns an error.
+/// Like `anyhow::bail!`, but returns an error with [`Exit::Usage`].
 macro_rules! bail_usage {
     ($($message:tt)+) => {
         return Err($crate::process::exit::Exit::Usage.because(anyhow::anyhow!($($message)+)))

@@ -1,4 +1,4 @@
-//! Files that appear whole or not at all: they are written beside their place, synced and renamed.
+//! Atomic file writes: data is written to a temporary file in the same directory, synced and renamed.
 
 use std::{
     fs::{self, DirBuilder, OpenOptions},
@@ -9,14 +9,14 @@ use std::{
 
 use tempfile::NamedTempFile;
 
-/// Gets its name from `finish`. A file that is dropped before leaves nothing.
+/// A file that appears under its name when `finish` is called. Dropping it earlier leaves nothing behind.
 pub struct NewFile {
     temporary: NamedTempFile,
     path: PathBuf,
 }
 
 impl NewFile {
-    /// The folder must exist. A symbolic link of that name is replaced, not followed.
+    /// The directory must exist. An existing symbolic link is replaced, not followed.
     pub fn create(path: PathBuf) -> io::Result<Self> {
         // tempfile would use 0600. With 0666 the umask decides, as for any other new file. An existing file keeps its
         // mode.
@@ -42,7 +42,7 @@ impl NewFile {
     }
 }
 
-/// The mode is kperf's.
+/// Creates the parent directories, with the same mode as kperf.
 pub fn make_parents(path: &Path) -> io::Result<()> {
     DirBuilder::new()
         .recursive(true)
@@ -50,15 +50,15 @@ pub fn make_parents(path: &Path) -> io::Result<()> {
         .create(parent(path))
 }
 
-/// Replaces a file atomically. A symbolic link is replaced and its target stays unchanged, since another user may
-/// have made the link.
+/// Replaces a file atomically. A symbolic link is replaced and its target stays unchanged, because another user may
+/// have created the link.
 pub fn replace(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let mut file = NewFile::create(path.to_owned())?;
     file.write(bytes)?;
     file.finish()
 }
 
-/// Writes a file that only its owner may read, such as a kubeconfig, atomically.
+/// Atomically writes a file that only its owner may read, such as a kubeconfig.
 pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
     make_parents(path)?;
     if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
@@ -68,7 +68,7 @@ pub fn write_private(path: &Path, bytes: &[u8]) -> io::Result<()> {
             .open(path)?
             .write_all(bytes);
     }
-    // tempfile makes its files with mode 0600.
+    // tempfile creates files with mode 0600.
     let mut file = NewFile {
         temporary: NamedTempFile::new_in(parent(path))?,
         path: path.to_owned(),
@@ -83,8 +83,8 @@ fn parent(path: &Path) -> &Path {
         .unwrap_or(Path::new("."))
 }
 
-/// Without this a crash right after could lose the rename. Some file systems cannot sync a folder; the file is there
-/// all the same.
+/// Syncs a directory, so that a crash cannot undo the rename. Some file systems do not support this; that is not an
+/// error, because the file exists anyway.
 fn sync_directory(path: &Path) -> io::Result<()> {
     match fs::File::open(path).and_then(|directory| directory.sync_all()) {
         Err(error)

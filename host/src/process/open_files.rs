@@ -1,12 +1,12 @@
-//! The limit on open files, which is above all one on connections.
+//! The open file limit, which mainly limits the number of connections.
 
 use nix::sys::resource::{Resource, getrlimit, rlim_t, setrlimit};
 
-/// `OPEN_MAX` of macOS, which says that there is no limit, but may refuse more than this.
+/// `OPEN_MAX` on macOS, which reports an unlimited hard limit but may reject values above this.
 const ALWAYS_ALLOWED: rlim_t = 10_240;
 
-/// Raises the limit to the administrator's. Shells set 1024, for programs that call `select`; some scenarios need
-/// thousands of connections. If it cannot be raised, the error of a connection says so.
+/// Raises the soft limit to the hard limit. Shells set 1024 for programs that call `select`, but some scenarios need
+/// thousands of connections. A failure is ignored here, and shows up later as a connection error.
 pub fn allow_most() {
     if let Ok((soft, hard)) = getrlimit(Resource::RLIMIT_NOFILE)
         && soft < hard

@@ -1,4 +1,4 @@
-//! Reads files whose names may come from strangers, without waiting, and with limited memory.
+//! Reads files at untrusted paths, without blocking and with bounded memory.
 
 use std::{
     fs::{File, OpenOptions},
@@ -7,11 +7,11 @@ use std::{
     path::Path,
 };
 
-/// Follows no symbolic links. Pipes, devices and folders are errors.
+/// Opens a regular file without following symbolic links. Pipes, devices and directories are errors.
 pub(crate) fn open(path: &Path) -> Result<File> {
     let file = OpenOptions::new()
         .read(true)
-        // Without O_NONBLOCK, opening a pipe waits for its other end.
+        // Without O_NONBLOCK, opening a pipe blocks until its other end is opened.
         .custom_flags(nix::libc::O_NONBLOCK | nix::libc::O_NOFOLLOW)
         .open(path)?;
     if !file.metadata()?.is_file() {
@@ -20,7 +20,7 @@ pub(crate) fn open(path: &Path) -> Result<File> {
     Ok(file)
 }
 
-/// Larger files are an error.
+/// Reads a regular file. Fails if it is larger than `max_bytes`.
 pub(crate) fn read(path: &Path, max_bytes: u64) -> Result<Vec<u8>> {
     content(open(path)?, max_bytes)
 }
@@ -32,8 +32,8 @@ pub(crate) fn content(file: File, max_bytes: u64) -> Result<Vec<u8>> {
         let why = format!("it has more than {mib} MiB");
         return Err(Error::new(ErrorKind::FileTooLarge, why));
     }
-    // Read no more than the file's size: files that the kernel generates, as below /proc, have size 0 and may never
-    // end.
+    // Read at most the reported size: files that the kernel generates, such as those in /proc, have size 0 and may
+    // never end.
     let mut bytes = Vec::new();
     file.take(found.len()).read_to_end(&mut bytes)?;
     Ok(bytes)

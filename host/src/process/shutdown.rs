@@ -1,7 +1,7 @@
-//! Whether a signal has asked the process to shut down, and deadlines that start with that signal.
+//! Tracks whether a signal has requested a shutdown, and provides deadlines that start with that signal.
 //!
-//! A pod or a cancelled CI job gets SIGKILL 30 s after SIGTERM. The grace periods of all waits after a load must add up to
-//! less than that.
+//! A pod or a cancelled CI job gets SIGKILL 30 s after SIGTERM. The grace periods of all waits after a load must add up
+//! to less than that.
 
 use std::{sync::LazyLock, time::Duration};
 

@@ -1,4 +1,4 @@
-//! Waits for asynchronous work.
+//! A Tokio runtime for calling async code from synchronous code.
 
 use std::pin::{Pin, pin};
 
@@ -9,12 +9,12 @@ use tokio::runtime::{Builder, EnterGuard, Runtime};
 pub struct Waiter(Runtime);
 
 impl Waiter {
-    /// Tasks make progress only during [`Self::wait`].
+    /// Creates a single-threaded runtime. Tasks make progress only during [`Self::block_on`].
     pub fn new() -> anyhow::Result<Self> {
         Self::made_by(Builder::new_current_thread())
     }
 
-    /// Tasks make progress all the time.
+    /// Creates a multi-threaded runtime. Tasks make progress in the background.
     pub fn with_threads(threads: usize) -> anyhow::Result<Self> {
         let mut builder = Builder::new_multi_thread();
         builder.worker_threads(threads);
@@ -35,12 +35,12 @@ impl Waiter {
         }
     }
 
-    /// One function for all types of work, so that `block_on` is compiled once.
+    /// Takes a trait object, so that Tokio's `block_on` is compiled only once.
     fn wait_for(&self, work: Pin<&mut dyn Future<Output = ()>>) {
         self.0.block_on(work);
     }
 
-    /// While the guard lives, tasks can be spawned outside of [`Self::wait`].
+    /// While the guard lives, tasks can be spawned outside of [`Self::block_on`].
     pub fn enter(&self) -> EnterGuard<'_> {
         self.0.enter()
     }

@@ -1,4 +1,4 @@
-//! The begin of every run: its name, its target, its outputs. No request of the run is sent yet.
+//! Starts a run: assigns its ID, and sets up its target and outputs. No request of the run is sent yet.
 
 use std::{num::NonZero, time::SystemTime};
 
@@ -14,20 +14,20 @@ use crate::{
 };
 
 pub struct Run {
-    /// Different from that of any other run.
+    /// The unique ID of the run.
     pub id: String,
     pub seed: u64,
     pub start: SystemTime,
     pub target: RunTarget,
-    /// Without outputs, which are open in `exports`.
+    /// The settings of the run, without the outputs, which have moved to `exporters`.
     pub job: Job,
     pub exports: Exports,
-    /// Rights that the user grants to plugins, in words.
+    /// The user's grants to plugins, formatted for display.
     pub granted: Option<String>,
 }
 
 impl Run {
-    /// Opens the outputs. Without an `id` one is drawn.
+    /// Opens the outputs. Generates a run ID if `id` is `None`.
     pub fn begin(
         mut job: Job,
         target: RunTarget,
@@ -38,7 +38,7 @@ impl Run {
         let seed = job.seed.unwrap_or_else(run_id::drawn_seed);
         let id = id.unwrap_or_else(|| run_id::new(start, seed));
         let granted = access::listed(&job.access.policy.grants);
-        // `disable-compression` of the kubeconfig.
+        // Respect `disable-compression` in the kubeconfig.
         job.load.gzip &= !target.config.disable_compression;
         live.warn_all(&target.warnings);
         if let Some(source) = &job.prometheus {
@@ -57,7 +57,8 @@ impl Run {
         })
     }
 
-    /// Facts for the report. `environment` is added to the facts about machine and target.
+    /// Collects the run's metadata for the report. `environment` is added to the facts about the machine and the
+    /// target.
     pub fn facts<'a>(
         &self,
         plugins: impl Iterator<Item = &'a Plugin>,
@@ -105,7 +106,7 @@ pub fn environment(target: &str) -> Vec<(String, String)> {
     facts
 }
 
-/// Without duplicates.
+/// Describes the plugins for the report, without duplicates.
 pub fn plugin_uses<'a>(plugins: impl Iterator<Item = &'a Plugin>) -> Vec<report::Plugin> {
     let mut uses: Vec<report::Plugin> = Vec::new();
     for plugin in plugins {

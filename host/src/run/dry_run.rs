@@ -1,4 +1,4 @@
-//! The dry run of a load: the checks of a run up to its first connection, then the plan and the preview.
+//! The dry run of a load: all checks that precede the first connection, then the plan and the preview.
 
 use kperf_load::Stop;
 
@@ -14,7 +14,7 @@ use crate::{
     terminal::warn,
 };
 
-/// Contacts no cluster, and opens no output.
+/// Validates a load without contacting a cluster or opening an output.
 pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     job.outputs.iter().try_for_each(ExportTarget::check)?;
     let is_simulator = job.access.is_harmless;
@@ -27,10 +27,10 @@ pub fn validate_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Sends none of the load's requests.
+/// Prints the plan and the preview. None of the load's requests are sent.
 pub fn preview_load(job: &Job, specs: &[PhaseSpec]) -> Result<(), Failed> {
     let cluster = match preview::dry_run_cluster(&job.target) {
-        // Scripts check a load offline with the command line of the real run.
+        // Only warn, because scripts check a load offline with the command line of the real run.
         Err(failed) if failed.exit == Exit::Target => {
             warn(format_args!("the target is unreachable: {failed}"));
             None

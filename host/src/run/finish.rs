@@ -1,4 +1,4 @@
-//! The finish of every run: judges limits, gives the answer, writes summary and outputs.
+//! Finishes a run: evaluates thresholds, determines the result, and writes the summary and the outputs.
 
 use std::time::SystemTime;
 
@@ -17,7 +17,7 @@ use crate::{
 #[derive(Debug)]
 pub struct Finished {
     pub exit: Exit,
-    /// Requests that the run's loads have sent.
+    /// Number of requests that the run's loads sent.
     pub requests: u64,
     pub metrics: Vec<Metric>,
 }
@@ -44,7 +44,7 @@ impl Run {
         });
     }
 
-    /// Judges and delivers the report. Prometheus is asked about the time from `begin` to `end`.
+    /// Evaluates thresholds and exports the report. Prometheus is queried for the time from `start` to `end`.
     #[must_use]
     pub fn finish(
         self,
@@ -73,7 +73,8 @@ impl Run {
     }
 }
 
-/// Gives a judged report its answer, prints the summary, and hands the report to the exporters.
+/// Determines the result of a report whose thresholds have been evaluated, prints the summary, and passes the report to
+/// the exporters.
 #[must_use]
 pub fn deliver(
     mut report: Report,

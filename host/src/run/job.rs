@@ -1,4 +1,4 @@
-//! A job: the settings of a run, read, checked and loaded before the first request.
+//! A job: the settings of a run, parsed, validated and loaded before the first request.
 
 use std::{path::Path, time::Duration};
 
@@ -20,22 +20,22 @@ use crate::{
     servers::{ServerMetrics, prometheus::Source},
 };
 
-/// Settings of every run, of a load or of a benchmark.
+/// The settings that loads and benchmarks have in common.
 pub struct Job {
     pub description: String,
     pub labels: Vec<(String, String)>,
     pub target: TargetChoice,
-    /// What plugins may ask of the server.
+    /// The API requests that plugins may make.
     pub access: Access,
-    /// Below 2^53; none = drawn.
+    /// Below 2^53. `None` selects a random seed.
     pub seed: Option<u64>,
     pub load: EngineConfig,
     pub server: ServerMetrics,
-    /// Queries about the run.
+    /// Prometheus queries about the run.
     pub prometheus: Option<Source>,
-    /// For the load or the benchmark; none = no limit.
+    /// Time limit of the load or the benchmark, if any.
     pub timeout: Option<Duration>,
-    /// Missed ones change the exit code.
+    /// A failed threshold changes the exit code.
     pub thresholds: Vec<ThresholdSpec>,
     pub outputs: Vec<ExportTarget>,
     /// Always true for a run with an output on stdout.
@@ -43,7 +43,7 @@ pub struct Job {
 }
 
 impl Job {
-    /// Without outputs, limits, and questions to the server and to Prometheus.
+    /// Creates a job without outputs, thresholds, server metrics or Prometheus queries.
     #[must_use]
     pub fn new(
         target: TargetChoice,
@@ -68,15 +68,15 @@ impl Job {
     }
 }
 
-/// With `lenient`, unknown keys are warnings.
+/// Reads a profile and prints its warnings. With `lenient`, unknown keys are warnings instead of errors.
 pub fn read_profile(path: &Path, lenient: bool, live: &Live) -> Result<Profile, Failed> {
     let read = profile::read(path, lenient).or_exit(Exit::Usage)?;
     live.warn_all(&read.warnings);
     Ok(read.profile)
 }
 
-/// The job that a profile describes: defaults resolved, plugins loaded, configurations checked. The caller adds
-/// settings that a profile does not have: outputs, labels, the server's numbers, Prometheus.
+/// Builds the job for a profile: applies defaults, loads plugins and validates their configurations. The caller adds
+/// the settings that a profile does not have: outputs, labels, server metrics and Prometheus.
 pub fn of_profile(
     profile: &Profile,
     mut config: EngineConfig,
@@ -98,7 +98,7 @@ pub fn of_profile(
     Ok((job, specs))
 }
 
-/// The limits that a profile sets.
+/// Parses the thresholds of a profile.
 pub fn thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, Failed> {
     let parsed = profile.thresholds.iter().map(|text| {
         ThresholdSpec::parse(text)
@@ -108,7 +108,7 @@ pub fn thresholds(profile: &Profile) -> Result<Vec<ThresholdSpec>, Failed> {
     parsed.collect()
 }
 
-/// Refuses limits on numbers that no load measures. Only queries to a Prometheus could bring them.
+/// Rejects thresholds on metrics that no load measures. Only Prometheus queries could supply such metrics.
 pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
     for limit in limits {
         if let Some(metric) = limit.unknown_to_loads() {
@@ -122,7 +122,7 @@ pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fills in defaults and opens every plugin once.
+/// Validates a profile: applies defaults and opens every plugin once.
 pub fn check_profile(
     profile: &Profile,
     plugins: &mut Plugins,

@@ -1,4 +1,4 @@
-//! A load: plan → connections → phases, one after the other.
+//! Runs a load test: opens the connections, then runs the phases sequentially.
 
 use std::{
     sync::{
@@ -30,29 +30,29 @@ use crate::{
     servers::{self, Observer, Sent, ServerResults, classify::Classes},
 };
 
-/// Fails only if nothing was measured.
+/// Returns an error only if nothing was measured.
 pub fn run_load(job: Job, specs: &[PhaseSpec], live: Live) -> Result<Exit, Failed> {
     let stop = signals::stop();
     run_load_with(job, specs, live, &stop, None)
 }
 
-/// A server may close connections that have had no request for so long, so they are opened anew before the start.
+/// A server may close connections that have been idle for this long, so they are reopened before the start.
 const STALE: Duration = Duration::from_secs(45);
 
-/// For requests in flight when the time of a load is over.
+/// Grace period for in-flight requests after the load has timed out.
 const GRACE: Duration = Duration::from_secs(5);
 
-/// Settings of a run that is one of several in a runner group.
+/// The settings of a run that is a member of a runner group.
 pub struct GroupMember<'a> {
-    /// Different from that of any other run.
+    /// The unique ID of the run.
     pub run_id: String,
-    /// More facts for the report.
+    /// Additional facts for the report.
     pub environment: Vec<(String, String)>,
-    /// Called once all connections are open. Waits for the other runs, and returns the common start.
+    /// Called once all connections are open. Waits for the other runners, and returns the common start time.
     pub ready: &'a mut dyn FnMut() -> Result<SystemTime, Failed>,
 }
 
-/// As [`run_load`], but stopped by `stop`. A run may be a member of a runner group.
+/// Like [`run_load`], with a given `stop` and optional membership in a runner group.
 pub fn run_load_with(
     job: Job,
     specs: &[PhaseSpec],
@@ -73,7 +73,7 @@ pub fn run_load_with(
         countdown::confirm_load(&target, specs, stop)?;
     }
     let mut run = Run::begin(job, target, run_id, &live)?;
-    // A thousand runners of a group would all ask the server the same.
+    // Skip the preflight in runner groups: every runner would repeat the same requests.
     if ready.is_none() {
         first_look::check(specs, &run.target, stop, &live)?;
     }
@@ -81,7 +81,7 @@ pub fn run_load_with(
         live.say(&format!("granted to plugins: {granted}"));
     }
     let target = &run.target;
-    // The first scrape overlaps with connecting, and is over before the first phase.
+    // The first scrape runs concurrently with connecting, and completes before the first phase.
     let mut observer = Observer::begin(&target.server, target.in_process_server(), run.job.server);
     let mut load = connect(&run, specs, &gate, stop)?;
     if let Some(observer) = &mut observer {
@@ -112,7 +112,8 @@ pub fn run_load_with(
         load.run(specs, stop, &mut listener)
     });
     let end = SystemTime::now();
-    // The time limit is for the load. Server and Prometheus are then asked in full, as after any other load.
+    // The timeout applies only to the load. The final scrape and the Prometheus queries run in full, as after any other
+    // load.
     let unhurried = Stop::new();
     let stop = if timed_out_after.is_some() {
         signals::install(&unhurried);
@@ -138,7 +139,7 @@ pub fn run_load_with(
 fn gate(job: &Job, specs: &[PhaseSpec], is_member: bool) -> Result<Arc<Gate>, Failed> {
     let mut access = job.access.clone();
     access.is_harmless |= matches!(job.target, TargetChoice::Sim(_));
-    // The rights of a runner group are checked before its runners start.
+    // The grants of a runner group are checked before its runners start.
     if !is_member && !access.is_harmless {
         access::check(specs, &access)?;
     }
@@ -176,10 +177,10 @@ fn build_report(
         ..Results::default()
     };
     let mut report = measured::report(facts, phases, results);
-    // The client's findings come first: a refusal of all requests explains a refusal of the metrics.
+    // The client's findings come first: if all requests were rejected, that also explains a rejected metrics scrape.
     report.findings.extend(server.findings);
     report.findings.extend(needed);
-    // The load may have completed in the moment of its time limit.
+    // The load may have completed just as the timeout expired.
     let timed_out_after = timed_out_after.filter(|_| !report.is_completed());
     report.findings.extend(timed_out_after.map(timed_out));
     report
@@ -195,8 +196,8 @@ fn timed_out(timeout: Duration) -> report::Finding {
     )
 }
 
-/// Stops a load that takes longer than `timeout`, as a signal does. Requests in flight get [`GRACE`]. Returns the
-/// limit if the load reached it.
+/// Stops a load that takes longer than `timeout`, as a signal would. In-flight requests get [`TIMEOUT_GRACE`] to
+/// complete. Returns the timeout if it expired.
 fn within<T>(
     timeout: Option<Duration>,
     stop: &Stop,

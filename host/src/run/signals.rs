@@ -1,5 +1,5 @@
-//! Ctrl-C, SIGTERM and a closed terminal. The first signal stops the run, the second gives up requests in flight, the
-//! third ends the process.
+//! Handles Ctrl-C, SIGTERM and a closed terminal. The first signal stops the run, the second aborts in-flight requests,
+//! and the third ends the process.
 
 use std::{
     io,
@@ -22,17 +22,17 @@ use crate::{
     terminal::{self, say},
 };
 
-/// The run that a signal stops. Of several runs one after the other, the current one.
+/// The stop handle of the current run.
 static RUN: Mutex<Option<Stop>> = Mutex::new(None);
 static IS_IN_SETUP: AtomicBool = AtomicBool::new(false);
-/// The run whose objects are being deleted.
+/// The ID of the run whose objects are being deleted.
 static CLEANED: Mutex<Option<String>> = Mutex::new(None);
 
 /// How long the setup of a run may take to stop by itself after a signal.
 const SETUP_GRACE: Duration = Duration::from_secs(3);
 
-/// Lives until a run starts to measure or to change the cluster. Until then there is nothing to save or to clean up, so a
-/// signal ends the process even if the setup is waiting for a server or a credential plugin.
+/// Held until a run starts to measure or to change the cluster. Until then there is nothing to save or clean up, so a
+/// signal ends the process even if the setup is waiting for a server or an exec credential plugin.
 #[derive(Debug)]
 pub struct Setup(());
 
@@ -49,7 +49,7 @@ impl Drop for Setup {
     }
 }
 
-/// Lives as long as a clean-up. A signal that ends the process meanwhile says that objects may be left.
+/// Held during cleanup. If a signal ends the process meanwhile, a message warns of leftover objects.
 #[derive(Debug)]
 pub struct CleanUp(());
 
@@ -66,23 +66,23 @@ impl Drop for CleanUp {
     }
 }
 
-/// A new [`Stop`], which signals stop from now on.
+/// Creates a [`Stop`] that signals trigger from now on.
 pub fn stop() -> Stop {
     let stop = Stop::new();
     install(&stop);
     stop
 }
 
-/// From now on signals stop `stop`. A thread listens until the process ends.
+/// Makes signals trigger `stop` from now on. A thread listens for signals until the process ends.
 pub fn install(stop: &Stop) {
     static LISTENS: Once = Once::new();
     *RUN.lock() = Some(stop.clone());
-    // A signal stops all further runs, too.
+    // A signal also stops all later runs.
     if shutdown::is_requested() {
         stop.stop();
     }
     LISTENS.call_once(|| {
-        // If there is no thread, a signal ends the process at once, as it does by default.
+        // If the thread cannot be started, a signal ends the process immediately, which is the default.
         std::thread::Builder::new()
             .name("signals".to_owned())
             .spawn(listen)
@@ -142,12 +142,12 @@ pub async fn wait() {
     }
 }
 
-/// Keeps signals from its creation on, also while no task waits for them.
+/// Buffers signals from its creation on, even while no task is waiting for them.
 struct Signals {
     interrupt: Signal,
     terminate: Signal,
-    /// SIGHUP. None after the first signal: shell and kernel both send SIGHUP when a terminal closes, and the second
-    /// one must not give up requests that the first one lets finish.
+    /// SIGHUP. `None` after the first signal: the shell and the kernel both send SIGHUP when a terminal closes, and the
+    /// second SIGHUP must not abort the requests that the first lets finish.
     hangup: Option<Signal>,
 }
 
@@ -177,15 +177,15 @@ impl Signals {
     }
 }
 
-/// True if this process was started with SIGHUP ignored, as by `nohup`, and so outlives its terminal. Read before the
-/// first handler replaces the inherited action.
+/// Whether this process was started with SIGHUP ignored, as by `nohup`, and therefore outlives its terminal. Must be
+/// read before the first handler replaces the inherited action.
 static IS_HANGUP_IGNORED: LazyLock<bool> = LazyLock::new(|| {
     let mut inherited = MaybeUninit::<libc::sigaction>::zeroed();
     #[allow(
         unsafe_code,
         reason = "nix can only read the action of a signal by replacing it"
     )]
-    // SAFETY: without a new action the call only writes the current one, to a place that is large enough; a zeroed
+    // SAFETY: without a new action, the call only writes the current action to a buffer that is large enough. A zeroed
     // `sigaction` is valid, so it may be read even if the call failed.
     let inherited = unsafe {
         libc::sigaction(libc::SIGHUP, ptr::null(), inherited.as_mut_ptr());
@@ -204,7 +204,7 @@ mod tests {
     async fn a_signal_while_nobody_waits_is_not_lost() {
         let mut signals = Signals::new().unwrap();
         for _ in 0..3 {
-            // Before the wait begins, as a quick second Ctrl-C is.
+            // Raise the signal before waiting, like a quick second Ctrl-C.
             raise(Signal::SIGTERM).unwrap();
             let next = tokio::time::timeout(Duration::from_secs(60), signals.next());
             next.await.expect("the signal was lost");

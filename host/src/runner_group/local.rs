@@ -1,5 +1,5 @@
-//! A group as processes of this machine. Its runners meet and report as pods do, with files in place of ConfigMaps.
-//! All of it ends with this process.
+//! Runs a group as local processes. The runners synchronise and report as pods do, using files instead of ConfigMaps.
+//! The group ends with this process.
 
 use std::{
     collections::BTreeMap,
@@ -32,27 +32,28 @@ use crate::{
     servers::{Observer, ServerMetrics},
 };
 
-/// Prefix of a group's temporary folder.
+/// Prefix of a group's temporary directory.
 pub(super) const FOLDER_PREFIX: &str = "kperf-runners-";
-/// From SIGTERM to SIGKILL; the same as for pods.
+/// Time from SIGTERM to SIGKILL, the same as for pods.
 const GRACE: Duration = Duration::from_secs(30);
-/// Between two looks at the processes.
+/// Interval for polling the runner processes.
 const POLL: Duration = Duration::from_millis(50);
-/// The end of a log, in which the last line is looked for.
+/// Number of bytes at the end of a log that are searched for the last line.
 const LAST_WORDS_BYTES: usize = 4096;
 
-/// The target of local runners, as flags and environment. They may share a simulator.
+/// The target of local runners, as flags and environment variables. The runners may share a simulator.
 pub struct LocalTarget {
     arguments: Vec<OsString>,
     environment: Vec<(&'static str, OsString)>,
     /// The target for this process.
     choice: TargetChoice,
-    /// The simulator, and the folder with its kubeconfig.
+    /// The simulator, and the directory with its kubeconfig.
     sim: Option<(Sim, TempDir)>,
 }
 
 impl LocalTarget {
-    /// Runners find `choice` by `arguments` and `environment`. If it is a simulator, one is started for all runners.
+    /// `arguments` and `environment` select `choice` in the runners. If `choice` is a simulator, one simulator is
+    /// started for all runners.
     pub fn new(
         choice: TargetChoice,
         arguments: Vec<OsString>,
@@ -97,7 +98,7 @@ impl LocalTarget {
         })
     }
 
-    /// Begins to ask the runners' target for its own numbers.
+    /// Starts scraping the metrics of the runners' target.
     pub fn observe(&self, when: ServerMetrics) -> Result<Option<Observer>, Failed> {
         if when == ServerMetrics::Off {
             return Ok(None);
@@ -116,7 +117,7 @@ impl LocalTarget {
     }
 }
 
-/// Processes and files of the group end with this value.
+/// A group of local processes. Dropping it kills the processes and removes their files.
 pub struct Locally {
     plan: Plan,
     store: DirectoryStore,
@@ -130,7 +131,7 @@ struct Process {
     ended: Option<ExitStatus>,
 }
 
-/// If one process cannot be started, the others are ended.
+/// Starts a group as local processes. If one process cannot be started, the others are killed.
 pub fn start_locally(group: &Group, target: &LocalTarget) -> Result<Running, Failed> {
     let plan = group.bundle.plan.clone();
     let started = start(group, target, &plan)
@@ -184,8 +185,8 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
             .stdin(Stdio::null())
             .stdout(output.try_clone().context("cannot keep a log")?)
             .stderr(output);
-        // Ctrl-C on the terminal would also reach the runners. In a process group of their own they only get this
-        // process's signal.
+        // Ctrl-C in the terminal would also reach the runners. In their own process group, they only receive signals
+        // from this process.
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
         let child = command
             .spawn()
@@ -212,7 +213,8 @@ impl Locally {
         &self.plan
     }
 
-    /// After `within`, or on `stop`, the runners are told to end, and report their results so far.
+    /// Waits until all runners have exited. After `timeout`, or on `stop`, the runners are terminated and report their
+    /// results so far.
     pub(super) async fn until_over(
         &mut self,
         within: Option<Duration>,
@@ -274,13 +276,13 @@ impl Locally {
     async fn mail(&self, store: &Store, index: u32) -> Result<Option<MailState>, Failed> {
         match store.mail(index).await {
             Ok(mail) => Ok(mail.map(|mail| mail.state)),
-            // The runner will be missing in the report; the others go on.
+            // This runner will be missing from the report; the others continue.
             Err(error) if error.is_of_one => Ok(None),
             Err(error) => Err(error).or_exit(Exit::Failure),
         }
     }
 
-    /// Notes which processes have ended, so that other runners do not wait for them.
+    /// Records which processes have exited, so that the other runners do not wait for them.
     async fn look(&mut self) -> Result<(), Failed> {
         for (index, runner) in (0..).zip(&mut self.runners) {
             if runner.ended.is_some() {
@@ -301,7 +303,7 @@ impl Locally {
     fn signal(&self, signal: Signal) {
         for runner in self.runners.iter().filter(|runner| runner.ended.is_none()) {
             if let Ok(id) = i32::try_from(runner.child.id()) {
-                // The process has not been waited for, so its id is not in use again.
+                // The process has not been reaped, so its PID cannot have been reused.
                 kill(Pid::from_raw(id), signal).ok();
             }
         }

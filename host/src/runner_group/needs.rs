@@ -1,15 +1,16 @@
-//! Rights that the requests of kperf's generators need, derived from their configurations.
+//! Derives the permissions that kperf's generators need from their configurations.
 
 use kperf_cluster::access::grant::{Grant, GrantError};
 use serde_json::Value;
 
-/// None for a plugin that is not one of kperf's generators. An error for a name that cannot be a resource or a
-/// namespace.
+/// Returns `None` if the plugin is not one of kperf's generators, and an error for an invalid resource or namespace
+/// name.
 pub(super) fn of_kperf(plugin: &str, config: &Value) -> Option<Result<Grant, GrantError>> {
     let text = |key: &str| config[key].as_str().unwrap_or_default();
     let (verbs, resource) = match plugin {
         "stale_list" | "quorum_list" => ("list", text("resource")),
-        // kube-apiserver authorises a watch that begins with a list as a watch alone; other servers may want both rights.
+        // kube-apiserver authorises a watch that starts with a list as just a watch; other servers may require both
+        // verbs.
         "watch_list" | "watch" => ("list,watch", text("resource")),
         "stale_get" | "quorum_get" => ("get", text("resource")),
         "put" => ("update", "configmaps"),
@@ -19,7 +20,8 @@ pub(super) fn of_kperf(plugin: &str, config: &Value) -> Option<Result<Grant, Gra
         _ => return None,
     };
     let mut grant = format!("{verbs}:{resource}");
-    // `core` is no group of any server. kperf sends it as written, but for `put`, which takes it for the core group.
+    // No server has a group named `core`. kperf sends the name as written, except for `put`, which treats it as the
+    // core group.
     let group = match (plugin, text("group")) {
         ("put" | "get_pod_log", _) => "",
         (_, group) => group,
@@ -30,7 +32,7 @@ pub(super) fn of_kperf(plugin: &str, config: &Value) -> Option<Result<Grant, Gra
     if !text("namespace").is_empty() {
         grant.push_str(&format!("@{}", text("namespace")));
     }
-    // Requests for a single object need no rights on other objects.
+    // Requests for a single object need no permission for other objects.
     let name = match plugin {
         "stale_get" | "quorum_get" | "get_pod_log" => text("name"),
         _ => "",

@@ -1,4 +1,4 @@
-//! The result of a group: one report, and which runners are missing in it.
+//! The result of a group: one merged report, and the runners that are missing from it.
 
 use anyhow::{Context as _, anyhow};
 use kperf_pods::{
@@ -14,30 +14,30 @@ pub(super) use kperf_pods::group::MissingRunner;
 
 use crate::process::exit::{Exit, Failed, OrExit as _};
 
-/// Clocks are read to half a second; a larger difference is a real one.
+/// Clock offsets are measured to half a second, so a larger difference than this is real skew.
 const CLOCKS_APART_MS: u64 = 2_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
-    /// From 0.
+    /// 0-based index of the runner.
     pub index: u32,
-    /// Name of the pod or process; group and number if the runner never sent a message.
+    /// The name of the pod or process, or the group name and index if the runner never sent a message.
     pub name: String,
     pub node: String,
-    /// Why the runner has no report; none if it has one.
+    /// The reason why the runner has no report. `None` if it has a report.
     pub missing: Option<String>,
 }
 
 #[derive(Debug)]
 pub struct Outcome {
     pub plan: Plan,
-    /// None if the runners never agreed on a start.
+    /// `None` if the runners never agreed on a start time.
     pub start: Option<Start>,
-    /// All reports merged; none without any report.
+    /// The merged report. `None` if no runner reported.
     pub report: Option<Judged>,
-    /// In the order of the runners.
+    /// Ordered by runner index.
     pub lines: Vec<Line>,
-    /// A warning if the runners' clocks differ; also in the report.
+    /// A warning about clock skew between the runners. The report contains it too.
     pub clocks: Option<String>,
 }
 
@@ -46,7 +46,7 @@ impl Outcome {
         self.lines.iter().filter(|line| line.missing.is_some())
     }
 
-    /// Without any report, the error has the reason of the first runners.
+    /// Returns the merged report. If there is none, the error lists the reasons of the first five runners.
     pub fn into_report(self) -> Result<Judged, Failed> {
         if let Some(report) = self.report {
             return Ok(report);
@@ -124,7 +124,8 @@ impl Gathering {
         });
     }
 
-    /// A runner without report or failure. `known` is the reason that the cluster or the process has.
+    /// Records a runner that sent neither a report nor an error. `details` is what the cluster or the process reveals
+    /// about it.
     pub(super) fn miss(&mut self, runner: Runner, known: Option<&MissingRunner>, is_over: bool) {
         self.note_clock(&runner);
         let was_ready = matches!(runner.end, End::Silent { was_ready: true });
@@ -157,7 +158,7 @@ impl Gathering {
 
     pub(super) fn finish(mut self, plan: Plan, start: Option<Start>) -> Outcome {
         self.lines.sort_by_key(|line| line.index);
-        // The thresholds were checked before the group was made, but another version may have written this plan.
+        // The thresholds were validated before the group was created, but another version may have written this plan.
         let thresholds: Vec<ThresholdSpec> = plan
             .thresholds
             .iter()
@@ -188,7 +189,7 @@ impl Gathering {
     }
 }
 
-/// A warning if clocks differ by more than the precision to which they are read.
+/// Returns a warning if the clocks differ by more than the measurement precision.
 fn differing(clocks: &[(String, i64)]) -> Option<String> {
     let (behind, least) = clocks.iter().min_by_key(|(_, ahead)| *ahead)?;
     let (before, most) = clocks.iter().max_by_key(|(_, ahead)| *ahead)?;

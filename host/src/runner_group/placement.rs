@@ -11,17 +11,17 @@ use crate::process::exit::Failed;
 
 #[derive(Clone)]
 pub enum Placement {
-    /// As processes of this machine.
+    /// Local processes.
     Locally(Arc<LocalTarget>),
-    /// As pods of the cluster under load.
+    /// Pods in the target cluster.
     Cluster {
         /// Must contain `kperf-host`.
         image: String,
-        /// Priority of the runners' requests.
+        /// The APF settings for the runners' requests.
         flow: FlowControl,
-        /// Labels of nodes, each with its allowed values.
+        /// Required node labels, each with its allowed values.
         affinity: Vec<(String, Vec<String>)>,
-        /// For the objects of the group; created if need be.
+        /// The namespace for the group's objects. Created if it is missing.
         namespace: String,
     },
 }
@@ -46,12 +46,12 @@ impl Placement {
         }
     }
 
-    /// True if the runners load a simulator that was started for them.
+    /// Returns whether the runners target a simulator that was started for them.
     pub fn is_simulator(&self) -> bool {
         matches!(self, Self::Locally(target) if target.is_simulator())
     }
 
-    /// For reports.
+    /// The value that appears in reports.
     pub fn as_str(&self) -> &'static str {
         match self {
             Self::Locally(_) => "local",
@@ -59,7 +59,7 @@ impl Placement {
         }
     }
 
-    /// If the group cannot be started, its objects are deleted; the error names those that are left.
+    /// Starts the group. On failure, its objects are deleted, and the error names any leftover objects.
     pub async fn start(
         &self,
         group: &Group,

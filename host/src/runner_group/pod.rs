@@ -1,7 +1,8 @@
-//! One runner: the process in each pod of a group, and each process of a local group.
+//! One runner: the process in each pod of a group, or one process of a local group.
 //!
-//! Unpack (digests) → plugins and profile checked → connections opened → ready → common start → load → report. An
-//! error before the report is left in the store, for the process that collects the reports.
+//! A runner unpacks and verifies the bundle, validates the profile and plugins, opens its connections, and signals that
+//! it is ready. It then waits for the common start, sends the load and delivers its report. An earlier error is written
+//! to the store, for the process that collects the reports.
 
 use std::{
     path::{Path, PathBuf},
@@ -39,37 +40,37 @@ use crate::{
 };
 
 const REPORT_FILE: &str = "report.json";
-/// Between two checks if the parent process is there.
+/// Interval for checking that the parent process still exists.
 const LOOK_FOR_PARENT: Duration = Duration::from_millis(250);
 
 #[derive(Clone, Debug)]
 pub struct Runner {
-    /// Folder with the plan, the profile and the components of the group.
+    /// The directory with the plan, the profile and the components of the group.
     pub from: PathBuf,
-    /// The runner's own folder.
+    /// The runner's working directory.
     pub work: PathBuf,
     /// Where the runner delivers its state and its report.
     pub store: Place,
-    /// From 0.
+    /// 0-based index within the group.
     pub index: u32,
-    /// Also the runner's user agent; empty = from group and number.
+    /// Also used as the user agent. If empty, it is derived from the group name and the index.
     pub name: String,
     pub node: String,
-    /// The process that started this runner on this machine. The runner does not outlive it.
+    /// The PID of the local process that started this runner. The runner exits when that process does.
     pub parent: Option<u32>,
-    /// The target of the load. In a cluster the store is there, too.
+    /// The target of the load. For a group in a cluster, it also hosts the store.
     pub target: TargetChoice,
     pub load: EngineConfig,
 }
 
-/// Runs one member of a runner group: unpacks, connects, agrees on a start, sends, delivers the report. An error is
-/// also left in the store.
+/// Runs one member of a runner group: unpacks the bundle, connects, agrees on a start time, sends the load and delivers
+/// the report. Errors are also written to the store.
 pub fn run(mut runner: Runner, live: Live) -> Result<Exit, Failed> {
     let stop = signals::stop();
     if let Some(parent) = runner.parent {
         end_with(parent, runner.store.clone());
     }
-    // Not in the system's temporary folder: components are large, and the root file system of a pod is read-only.
+    // Not in the system's temporary directory: components are large, and the root file system of a pod is read-only.
     std::fs::create_dir_all(&runner.work)
         .with_context(|| format!("cannot make {}", runner.work.display()))
         .or_exit(Exit::Failure)?;
@@ -106,14 +107,14 @@ pub fn run(mut runner: Runner, live: Live) -> Result<Exit, Failed> {
     }
 }
 
-/// Ends this process when its parent is gone: no process is left that collects the report. A parent-death signal
-/// would already come at the end of the parent's thread that started this process.
+/// Exits this process when its parent is gone, because no process is left to collect the report. A parent-death signal
+/// is not used, because it fires as soon as the parent's spawning thread ends.
 fn end_with(parent: u32, store: Place) {
     let watch = move || {
         while std::os::unix::process::parent_id() == parent {
             std::thread::sleep(LOOK_FOR_PARENT);
         }
-        // The parent can no longer delete the group's folder, in which the store is.
+        // The parent can no longer delete the group's directory, which contains the store.
         if let Place::Directory(store) = &store
             && let Some(folder) = store.parent()
             && let Some(name) = folder.file_name().and_then(|name| name.to_str())
@@ -140,7 +141,7 @@ fn store(runner: &Runner, waiter: &Waiter) -> Result<Store, Failed> {
         Place::Cluster { namespace, group } => {
             let resolved = target::resolve(&runner.target)?;
             let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
-            // The report must also be delivered after the run was stopped.
+            // The report must be delivered even after the run was stopped.
             let store = ClusterStore::new(cluster, namespace, group, Stop::new());
             Ok(Store::Cluster(store))
         }
@@ -181,7 +182,7 @@ fn measure(
         Ok(UNIX_EPOCH + Duration::from_micros(start.start_unix_us))
     };
     let one = GroupMember {
-        // Runs of a group begin in the same second, so a number tells them apart.
+        // The runs of a group start in the same second, so the index distinguishes them.
         run_id: format!("{}-{}", plan.run, runner.index),
         environment: vec![
             ("runner-group".to_owned(), plan.name.clone()),
@@ -192,7 +193,7 @@ fn measure(
     run::run_load_with(job, &specs, live, stop, Some(one))
 }
 
-/// The runner's part of the group's load, with its report as the only output.
+/// Builds the job for this runner's part of the load. The report is its only output.
 fn own_job(runner: &Runner, plan: &Plan, live: &Live) -> Result<(Job, Vec<PhaseSpec>), Failed> {
     let mut plugins = Plugins::with_memory(256).or_exit(Exit::Failure)?;
     let profile = job::read_profile(&runner.work.join(PROFILE_FILE), false, live)?;
@@ -215,17 +216,18 @@ fn own_job(runner: &Runner, plan: &Plan, live: &Live) -> Result<(Job, Vec<PhaseS
     }];
     job.access = plan.access.clone();
     if let Place::Cluster { namespace, .. } = &runner.store {
-        // The runners' account may write the reports of all runners, and the signal to start. Plugins must not.
+        // The runners' service account can write every runner's report and the start signal. Plugins must not be able
+        // to.
         job.access.policy.closed_namespace = Some(namespace.clone());
     }
     job.load.raw = plan.raw_data;
     Ok((job, specs))
 }
 
-/// Larger groups report no intervals, which would take too much room in ConfigMaps.
+/// Larger groups omit intervals, which would take too much space in ConfigMaps.
 const MOST_WITH_INTERVALS: u32 = 20;
 
-/// Options of the exporter `json`, with no more than merging needs.
+/// Options for the `json` exporter that include only the data needed for merging.
 fn smallest(runners: u32) -> Value {
     let with_intervals = runners <= MOST_WITH_INTERVALS;
     json!({
@@ -238,7 +240,7 @@ fn report_file(work: &Path) -> PathBuf {
     work.join(REPORT_FILE)
 }
 
-/// Delivers the report. Runners spread their deliveries over time.
+/// Delivers the report. Runners stagger their deliveries.
 async fn deliver(
     runner: &Runner,
     plan: &Plan,
@@ -271,7 +273,7 @@ async fn deliver(
     }
 }
 
-/// A stopped runner does not wait, since its grace period is short.
+/// Waits for `delay`. A stopped runner does not wait, because its grace period is short.
 async fn own_moment(pause: Duration, stop: &Stop) {
     tokio::select! {
         biased;
@@ -280,7 +282,8 @@ async fn own_moment(pause: Duration, stop: &Stop) {
     }
 }
 
-/// The report without single exchanges, and with a finding about that. None if the report has no single exchanges.
+/// Removes the raw per-request data from a report, and adds a finding about that. Returns `None` if the report has no
+/// raw data.
 fn without_raw_data(report: &[u8], why: &DeliverError) -> Option<Vec<u8>> {
     let mut report: Value = serde_json::from_slice(report).ok()?;
     let mut is_smaller = false;

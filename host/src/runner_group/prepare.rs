@@ -1,5 +1,5 @@
-//! From a spec file to a group that can be started: checks profile and plugins, packs components, derives rights.
-//! Needs no cluster.
+//! Turns a spec file into a group that can be started: validates the profile and plugins, bundles the components, and
+//! derives the permissions. Needs no cluster.
 
 use std::{
     collections::BTreeMap,
@@ -23,54 +23,54 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _},
 };
 
-/// Parts of 700 KiB for a runner's report: with histograms alone, and with every exchange.
+/// Default number of 700 KiB parts for a runner's report: without and with raw per-request data.
 const REPORT_PARTS: (u32, u32) = (1, 16);
 const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Settings beside those of the group's file.
+/// Settings that override or extend the group's file.
 #[derive(Clone, Debug, Default)]
 pub struct GroupOptions {
-    /// Replaces that of the file, unless empty.
+    /// Overrides the file's node affinity, unless empty.
     pub affinity: Vec<(String, Vec<String>)>,
-    /// In addition to those of the file.
+    /// Added to the file's grants.
     pub grants: Vec<Grant>,
-    /// Priority of the requests.
+    /// The APF settings for the runners' requests.
     pub flow: FlowControl,
-    /// Replaces that of the file. A group in a cluster needs one.
+    /// Overrides the file's image. A group in a cluster needs an image.
     pub image: Option<String>,
-    /// kperf's `-v` of the runners.
+    /// The runners' log level, as kperf's `-v`.
     pub verbosity: u32,
-    /// Keep every exchange.
+    /// Whether to record every request.
     pub raw_data: bool,
-    /// Replaces that of the file.
+    /// Overrides the file's `readyTimeout`.
     pub ready_timeout: Option<Duration>,
-    /// Below 2^53; none = drawn.
+    /// Below 2^53. `None` selects a random seed.
     pub seed: Option<u64>,
-    /// Replaces that of the file.
+    /// Overrides the file's `count`.
     pub count: Option<u32>,
-    /// Rights of the benchmark that starts the group; the benchmark's host checks [`Group::grants`]. None for a group
-    /// that the user starts, whose grants limit plugins that are not bundled.
+    /// The access of the benchmark that starts the group; the benchmark's host checks [`Group::grants`]. `None` if the
+    /// user starts the group, in which case the user's grants restrict third-party plugins.
     pub access: Option<Access>,
-    /// True if the runners load a simulator that is started for them, where every request is allowed.
+    /// Whether the runners target a simulator that is started for them, where every request is allowed.
     pub is_simulator: bool,
 }
 
 #[derive(Clone, Debug)]
 pub struct Group {
     pub name: String,
-    /// Given to each runner.
+    /// The files that each runner receives.
     pub bundle: Bundle,
-    /// Rights that the runners' requests need.
+    /// The permissions that the runners' requests need.
     pub grants: Vec<Grant>,
-    /// For the user; the group can be started all the same.
+    /// Warnings for the user. They do not prevent the group from starting.
     pub warnings: Vec<String>,
     run: RunId,
     file: GroupFile,
     options: GroupOptions,
 }
 
-/// Checks a spec file, and packs what its runners need. Errors have the line, and for a missing grant the flag that
-/// gives it.
+/// Validates a spec file, and bundles the files that its runners need. Errors name the line; an error about a missing
+/// grant names the flag to add.
 pub fn prepare(
     mut file: GroupFile,
     default_name: &str,
@@ -141,14 +141,14 @@ pub fn prepare(
     })
 }
 
-/// Packs each component that does not come with the program once, and makes the profile name its file.
+/// Collects each third-party component once, and rewrites the profile to refer to the bundled file.
 fn components(profile: &mut Profile, plugins: &mut Plugins) -> Result<Vec<Component>, Failed> {
-    // By plugin name; none for plugins that come with the program.
+    // File names by plugin name; `None` for built-in plugins.
     let mut files: BTreeMap<String, Option<String>> = BTreeMap::new();
     let mut components: Vec<Component> = Vec::new();
     for entry in profile.specs.iter().flat_map(|spec| &spec.entries) {
         let name = entry.plugin.name();
-        // Finding a plugin may unpack or fetch it, and a profile may name one in thousands of entries.
+        // Resolving a plugin may unpack or fetch it, and a profile may name the same plugin in thousands of entries.
         if files.contains_key(&name) {
             continue;
         }
@@ -185,7 +185,7 @@ fn components(profile: &mut Profile, plugins: &mut Plugins) -> Result<Vec<Compon
     Ok(components)
 }
 
-/// Replaces characters that the key of a ConfigMap cannot have.
+/// Replaces characters that are not valid in a ConfigMap key.
 fn plain(name: &str) -> String {
     name.chars()
         .map(|c| {
@@ -199,7 +199,7 @@ fn plain(name: &str) -> String {
         .collect()
 }
 
-/// The user's grants: from the group's file, its profile, and flags.
+/// The user's grants from the group's file, its profile and the flags.
 fn given(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
     let written = file.grants.iter().chain(&file.profile.grants);
     let mut given: Vec<Grant> = written.chain(&options.grants).cloned().collect();
@@ -208,15 +208,15 @@ fn given(file: &GroupFile, options: &GroupOptions) -> Vec<Grant> {
     given
 }
 
-/// Rights for the runners' account: the user's grants, and the needs of bundled generators. Other plugins only get
-/// what the user has granted.
+/// The permissions for the runners' service account: the user's grants, plus those that built-in generators need.
+/// Third-party plugins only get the user's grants.
 fn account_grants(
     file: &GroupFile,
     options: &GroupOptions,
     loads: &[PhaseSpec],
 ) -> Result<Vec<Grant>, Failed> {
     let mut account = given(file, options);
-    // An account that the user names has its rights already.
+    // A service account that the user names already has its permissions.
     if file.service_account.is_some() {
         return Ok(account);
     }
@@ -251,7 +251,7 @@ fn account_grants(
 }
 
 impl Group {
-    /// Also the label of all objects of the group.
+    /// The run ID, which is also the label of all objects of the group.
     pub fn run(&self) -> &RunId {
         &self.run
     }
@@ -266,7 +266,7 @@ impl Group {
         self.options.verbosity
     }
 
-    /// The group as it is made in a cluster.
+    /// Builds the spec for creating the group in a cluster.
     pub fn in_namespace(&self, namespace: &str) -> Result<GroupSpec, Failed> {
         let (file, options) = (&self.file, &self.options);
         let image = options.image.clone().or_else(|| file.image.clone());

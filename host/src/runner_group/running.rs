@@ -1,4 +1,4 @@
-//! A group that was started.
+//! A runner group that has been started.
 
 use std::{
     collections::BTreeMap,
@@ -22,29 +22,29 @@ use crate::{
     terminal::warn,
 };
 
-/// Enough time to pull images and to add nodes.
+/// Long enough to pull images and to add nodes.
 const BEGINS_WITHIN: Duration = Duration::from_secs(15 * 60);
-/// The grace period of pods, and some time to collect reports.
+/// The termination grace period of pods, plus some time to collect reports.
 const REPORTS_WITHIN: Duration = Duration::from_secs(45);
-/// Between two looks if the runners have agreed on a start, in a cluster and on this machine. They agree on it long
-/// enough ahead for several looks.
+/// Intervals for polling the agreed start time, in a cluster and locally. The runners agree on a time that is several
+/// polls ahead.
 const LOOK: Duration = Duration::from_millis(250);
 const LOOK_LOCALLY: Duration = Duration::from_millis(25);
 
-/// The first version that leaves a failed runner alone (`backoffLimitPerIndex` of Jobs).
+/// The first Kubernetes version that does not restart a failed runner (the Job field `backoffLimitPerIndex`).
 const WITHOUT_RESTARTS: (u32, u32) = (1, 29);
 
 pub enum Running {
-    /// Goes on even if this process ends.
+    /// Keeps running even if this process exits.
     Cluster { cluster: Cluster, group: Found },
     /// Ends with this process.
     Local(Box<Locally>),
 }
 
 impl Running {
-    /// Waits until all runners are over. False if they are not over `within` the time: a group in a cluster then goes
-    /// on, and local runners are stopped. `stop` stops local runners as well, but only ends the waiting for a group
-    /// in a cluster. Runners that failed are no error.
+    /// Waits until all runners have finished. After `timeout`, a group in a cluster keeps running and the result is
+    /// false; local runners are stopped. `stop` also stops local runners, but for a group in a cluster it only ends the
+    /// wait. Failed runners are not an error.
     pub async fn until_over(
         &mut self,
         within: Option<Duration>,
@@ -52,7 +52,7 @@ impl Running {
         say: &(dyn Fn(&str) + Sync),
     ) -> Result<bool, Failed> {
         match self {
-            // The caller wants the reports that there are by now.
+            // The caller only wants the reports that exist now.
             Self::Cluster { .. } if within == Some(Duration::ZERO) => Ok(false),
             Self::Cluster { cluster, group } => {
                 let (namespace, name) = (&group.namespace, &group.name);
@@ -69,7 +69,7 @@ impl Running {
         }
     }
 
-    /// Merges the reports. Unless all runners are over, missing reports may still come.
+    /// Merges the reports. Unless `is_finished` is set, missing reports may still arrive.
     pub async fn merged(&mut self, is_over: bool, stop: &Stop) -> Result<Outcome, Failed> {
         match self {
             Self::Cluster { cluster, group } => {
@@ -89,8 +89,8 @@ impl Running {
         }
     }
 
-    /// Waits for the end of all runners, however long it takes, and merges their reports. Calls `begun` once they
-    /// send. On `stop` they end early and report their results so far.
+    /// Waits without a time limit until all runners have finished, and merges their reports. Calls `on_start` once they
+    /// send requests. On `stop`, the runners end early and report their results so far.
     pub async fn to_the_end(
         &mut self,
         stop: &Stop,
@@ -108,7 +108,7 @@ impl Running {
         tokio::select! {
             biased;
             outcome = &mut over => {
-                // The load was shorter than the time between two looks.
+                // The load was shorter than the poll interval.
                 if outcome.as_ref().is_ok_and(|outcome| outcome.start.is_some()) {
                     begun();
                 }
@@ -126,7 +126,7 @@ impl Running {
     }
 
     async fn over(&mut self, stop: &Stop, say: &(dyn Fn(&str) + Sync)) -> Result<Outcome, Failed> {
-        // `stop` ends the runners, but reports are still collected.
+        // `stop` ends the runners, but their reports must still be collected.
         let patient = Stop::new();
         if let Self::Local(_) = self {
             self.until_over(None, stop, say).await?;
@@ -139,7 +139,7 @@ impl Running {
         if !is_over && let Self::Cluster { cluster, group } = self {
             end_pods(cluster, group).await?;
             tokio::select! {
-                // Runners without a report by then are missing.
+                // Runners that have not reported by then count as missing.
                 _ = self.until_over(Some(REPORTS_WITHIN), &patient, say) => {}
                 () = stop.aborted() => {}
             }
@@ -147,7 +147,7 @@ impl Running {
         self.merged(is_over, &patient).await
     }
 
-    /// The start that the runners agree on. It may be in the future or in the past.
+    /// Waits for the start time that the runners agree on. It may be in the future or in the past.
     pub fn agreed(&self) -> impl Future<Output = SystemTime> + Send + use<> {
         let store = self.store();
         let pause = match self {
@@ -156,7 +156,7 @@ impl Running {
         };
         async move {
             loop {
-                // If the store cannot be read, the task that waits for the end says so.
+                // If the store cannot be read, the task that waits for completion reports the error.
                 if let Ok(Some(start)) = store.start().await {
                     return UNIX_EPOCH + Duration::from_micros(start.start_unix_us);
                 }
@@ -188,13 +188,13 @@ impl Running {
     pub async fn delete(self, within: Duration) -> CleanReport {
         match self {
             Self::Cluster { cluster, group } => delete(&cluster, &group, within).await,
-            // Processes and files of a local group end with this value.
+            // Dropping a local group kills its processes and removes its files.
             Self::Local(_) => CleanReport::default(),
         }
     }
 }
 
-/// Ends the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
+/// Stops the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
 async fn end_pods(cluster: &Cluster, group: &Found) -> Result<(), Failed> {
     let what = || format!("ending the runners of group {}", group.name);
     let ended = async {
@@ -213,7 +213,7 @@ async fn end_pods(cluster: &Cluster, group: &Found) -> Result<(), Failed> {
     })
 }
 
-/// If the group cannot be made, its objects are deleted; the error names those that are left.
+/// Creates a group in a cluster. On failure, its objects are deleted, and the error names any leftover objects.
 pub async fn start_in_cluster(
     group: &Group,
     cluster: &Cluster,
@@ -255,8 +255,8 @@ pub async fn start_in_cluster(
     }
 }
 
-/// Merges the reports that there are. `why` is called only if some are missing. Unless `is_over`, missing reports may
-/// still come.
+/// Merges the available reports. `missing_reasons` is only called if reports are missing. Unless `is_finished` is set,
+/// missing reports may still arrive.
 async fn gather<F>(
     store: &Store,
     plan: Plan,

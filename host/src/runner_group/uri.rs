@@ -1,4 +1,4 @@
-//! Addresses of spec files: kperf's `file://` and `configmap://`, and plain paths.
+//! Locations of spec files: kperf's `file://` and `configmap://` URIs, and plain paths.
 
 use std::{
     path::{Path, PathBuf},
@@ -20,14 +20,14 @@ pub enum SpecUri {
     ConfigMap {
         name: String,
         namespace: String,
-        /// The key that holds the file.
+        /// The key that contains the file.
         key: String,
     },
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecUriError {
-    /// Begins with kperf's own message.
+    /// Starts with kperf's own message.
     #[error(
         "unsupported RunnerGroupSpec's URI scheme: {0}; write a path, file:///ABSOLUTE/PATH or configmap://NAME?namespace=…&specName=…"
     )]
@@ -95,7 +95,7 @@ fn decoded(text: &str) -> String {
 }
 
 impl SpecUri {
-    /// The name of a group whose file does not have one: from the name of the file or ConfigMap.
+    /// The group name to use if the file sets none, derived from the name of the file or ConfigMap.
     pub fn default_name(&self) -> String {
         let stem = match self {
             Self::File(path) => path.file_stem().unwrap_or_default().to_string_lossy(),
@@ -105,7 +105,7 @@ impl SpecUri {
         name.trim_end_matches('-').to_owned()
     }
 
-    /// Only a ConfigMap needs a cluster.
+    /// Reads and parses the spec file. `cluster` is only needed for a ConfigMap.
     pub async fn read(
         &self,
         cluster: Option<&Cluster>,
@@ -147,7 +147,7 @@ impl SpecUri {
     }
 }
 
-/// `kubectl create configmap` stores files in UTF-16 as binary data.
+/// Reads a key from `data` or `binaryData`. `kubectl create configmap` stores UTF-16 files as binary data.
 fn in_config_map(object: &Value, key: &str) -> Option<Vec<u8>> {
     if let Some(text) = object["data"][key].as_str() {
         return Some(text.as_bytes().to_vec());

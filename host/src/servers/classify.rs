@@ -1,4 +1,4 @@
-//! Classifies the client's requests as the server's metrics do: verb, group, resource, subresource.
+//! Classifies the client's requests by the labels of the server's metrics: verb, group, resource and subresource.
 
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Class {
-    /// All requests of the series are of this kind.
+    /// All requests of the series have this key.
     One(RequestKey),
-    /// Requests of several kinds, or of none that the server counts by resource.
+    /// The requests have different keys, or the server does not count them by resource.
     Several,
 }
 
@@ -32,13 +32,13 @@ impl Classes {
         }
     }
 
-    /// None if no request of the series was sent.
+    /// Returns `None` if no request of the series was sent.
     pub(crate) fn of(&self, series: &str) -> Option<Class> {
         self.0.lock().get(series).cloned()
     }
 }
 
-/// Classifies requests as they pass. Each series is looked at once in a batch, not each request.
+/// Wraps a source factory so that its requests are classified. Only one request per series is inspected in each batch.
 pub fn classified(inner: SourceFactory, classes: Arc<Classes>) -> SourceFactory {
     Arc::new(move |shard| {
         let source = inner(shard)?;
@@ -55,16 +55,16 @@ pub fn classified(inner: SourceFactory, classes: Arc<Classes>) -> SourceFactory 
 struct Classified {
     source: Box<dyn Source>,
     classes: Arc<Classes>,
-    /// By template: the class so far.
+    /// The last key of each template. The outer `None` means that the template has not been classified yet.
     known: Vec<Option<Option<RequestKey>>>,
-    /// By template: true if its series was looked at in this batch.
+    /// Whether each template has been inspected in the current batch.
     looked: Vec<bool>,
 }
 
 impl Classified {
     fn look(&mut self, batch: &Batch) {
         let templates = self.source.templates();
-        // Without paths in the batch, known templates keep their class.
+        // If the batch has no paths, classified templates keep their class.
         if batch.path_len.is_empty() && self.known.iter().all(Option::is_some) {
             return;
         }
@@ -80,7 +80,7 @@ impl Classified {
             ) else {
                 continue;
             };
-            // The path of a template never changes. Paths of requests are looked at once in a batch.
+            // A template's own path never changes. Per-request paths are inspected once per batch.
             if *looked || (path.is_empty() && known.is_some()) {
                 continue;
             }
@@ -131,11 +131,12 @@ impl Source for Classified {
     }
 }
 
-/// The server passes requests for these subresources on. It counts them as `CONNECT`, older versions by their method.
+/// The server proxies requests for these subresources. It counts them as `CONNECT`; older versions count them by
+/// method.
 const PASSED_ON: [&str; 5] = ["attach", "exec", "log", "portforward", "proxy"];
 
-/// Classifies a series by its name, if that has kperf's form: `LIST /api/v1/pods?limit=500`. None for a PATCH, which
-/// may also be an apply.
+/// Classifies a series by its name, if the name has kperf's form: `LIST /api/v1/pods?limit=500`. Returns `None` for a
+/// PATCH, which may also be an apply.
 pub(super) fn of_name(series: &str) -> Option<RequestKey> {
     let (verb, path) = series.split_once(' ')?;
     let method = match verb {
@@ -148,7 +149,7 @@ pub(super) fn of_name(series: &str) -> Option<RequestKey> {
     of_request(&method, false, path)
 }
 
-/// How kube-apiserver counts a request; none if the request is not for a resource.
+/// Returns the key under which kube-apiserver counts a request, or `None` for a non-resource request.
 fn classify(template: &Template, path: &str) -> Option<RequestKey> {
     let content_type = template.headers.get(http::header::CONTENT_TYPE);
     let applies =
@@ -189,7 +190,7 @@ fn of_request(method: &Method, applies: bool, path: &str) -> Option<RequestKey> 
         Method::PUT => "PUT",
         Method::PATCH if applies => "APPLY",
         Method::PATCH => "PATCH",
-        // The server counts deletions of whole collections as DELETE, too.
+        // The server also counts `deletecollection` as DELETE.
         Method::DELETE => "DELETE",
         _ => return None,
     };

@@ -1,19 +1,19 @@
-//! Compares the client's numbers with the server's, and reports failed scrapes.
+//! Compares the client's measurements with the server's metrics, and reports failed scrapes.
 //!
-//! The rules, for each verb and resource that both sides have (but for watches, which the server counts when they
-//! end):
+//! These rules apply to each verb and resource that both sides have, except watches, which the server counts only when
+//! they end:
 //!
-//! - *Counts.* Some answers only come from an API server: successes, and 4xx other than 401 and 403 (which it counts
-//!   elsewhere) and 429 (which it sends before it knows the resource). It is a warning if the server has counted fewer
-//!   requests than that. More are normal, since others use the server too.
-//! - Counts are not compared if an instance was missing in a scrape or has restarted, nor for resources of which the
-//!   server has never counted a request. Those belong to aggregated APIs, or do not exist.
-//! - *Times*, at the median and the 99th percentile of the client's service time, if at least 100 requests succeeded
-//!   and at least 99.5 % of those that the server counted were ours. A quantile of the server is only known to lie
-//!   within a bucket of its histogram. If the client's quantile is more than twice the upper bound, and 10 ms above it,
-//!   time was spent outside of the server's handlers. If the lower bound is more than one and a half times the client's
-//!   quantile, and 10 ms above it, the two did not measure the same requests. Both are warnings. Times are not compared
-//!   for a simulator in this process, which shares the client's cores.
+//! - *Counts.* Some responses can only come from an API server: successes, and 4xx other than 401 and 403 (which it
+//!   counts elsewhere) and 429 (which it sends before it knows the resource). If the server counted fewer requests
+//!   than that, it is a warning. A higher count is normal, because the server has other clients.
+//! - Counts are not compared if an instance was missing from a scrape or has restarted, or for resources for which
+//!   the server has never counted a request. Such resources belong to aggregated APIs or do not exist.
+//! - *Latency* is compared at p50 and p99 of the client's service time, if at least 100 requests succeeded and at
+//!   least 99.5 % of the requests that the server counted were ours. A server-side quantile is only known to lie
+//!   within a histogram bucket. If the client's quantile exceeds the bucket's upper bound by a factor of 2 and by
+//!   10 ms, time was spent outside the server's handlers. If the lower bound exceeds the client's quantile by a
+//!   factor of 1.5 and by 10 ms, the two sides did not measure the same requests. Both cases are warnings. Latency
+//!   is not compared for an in-process simulator, which shares the client's CPU cores.
 
 use kperf_cluster::server_metrics::{Origin, RequestKey, ScrapeError};
 use kperf_report::{self as report, Severity};
@@ -24,16 +24,16 @@ use super::{
 };
 use kperf_text::seconds;
 
-/// Quantiles of fewer requests are not reliable.
+/// Quantiles of fewer requests are unreliable.
 const MIN_REQUESTS: u64 = 100;
-/// Least share of our requests in those that the server counted.
+/// The minimum ratio of our requests to all requests that the server counted.
 const OURS: f64 = 0.995;
 /// Smaller differences are not reported.
 const FLOOR_SECONDS: f64 = 0.010;
-/// From this share of its cores in use on, the server was the limit.
+/// The CPU utilisation at which the server counts as the bottleneck.
 const BUSY: f64 = 0.9;
 
-/// Findings about the scrapes, and about the server's own numbers.
+/// Returns findings about the scrapes and about the server's own metrics.
 pub(super) fn of_looks(observed: &Observed) -> Vec<report::Finding> {
     let mut findings = of_failures(observed);
     let looks = [&observed.before, &observed.after];
@@ -72,7 +72,7 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
     let seen = looks.iter().any(|look| !look.samples.is_empty());
     let mut said: Vec<String> = Vec::new();
     for failure in looks.iter().flat_map(|look| &look.failures) {
-        // The cluster may name addresses that can only be reached from within it.
+        // The cluster may list addresses that are only reachable from inside it.
         if failure.origin == Origin::Cluster && !failure.error.is_refusal() {
             let message = format!(
                 "the cluster also names the API server instance {}, which cannot be reached from here; its numbers are missing ({})",
@@ -103,7 +103,7 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
     findings
 }
 
-/// Restarts, instances that came or went, and used-up cores.
+/// Returns findings for restarts, for instances that appeared or disappeared, and for CPU saturation.
 fn of_instances(observed: &Observed) -> Vec<report::Finding> {
     let mut findings = Vec::new();
     let looks = [&observed.before, &observed.after];
@@ -115,7 +115,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
         );
         findings.push(finding(Severity::Warning, "instance-restarted", message));
     }
-    // An instance whose scrape failed has a finding above.
+    // An instance whose scrape failed already has a finding.
     let failed = |instance: &String| {
         looks
             .iter()
@@ -206,7 +206,7 @@ pub(super) fn of_loads(observed: &Observed, sent: &Sent) -> Vec<report::Finding>
     findings
 }
 
-/// At most one finding: the larger quantile would repeat what the smaller one says.
+/// Returns at most one finding, because p99 would only repeat a finding for p50.
 fn times(
     what: &str,
     ours: &Ours,

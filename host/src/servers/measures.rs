@@ -1,4 +1,5 @@
-//! The servers' numbers as metrics of the report. However large the cluster, there are a few hundred at most.
+//! Converts scraped server metrics to report metrics. There are at most a few hundred, regardless of the cluster's
+//! size.
 
 use kperf_cluster::server_metrics::{Buckets, Change, Counters, RequestKey, Requests, Side};
 use kperf_report as report;
@@ -6,9 +7,9 @@ use kperf_results::terminal::BOUND;
 
 use super::Observed;
 
-/// Most rows each for types of requests, rejections, queues, webhooks, operations of etcd and kinds of objects.
+/// Applies separately to request types, rejections, queues, webhooks, etcd operations and object kinds.
 const MAX_ROWS: usize = 40;
-/// Stands for the rows beyond the limit.
+/// The label value of the row that aggregates all rows beyond the limit.
 pub(crate) const OTHERS: &str = "(others)";
 /// Estimates; see [`Buckets::quantile`].
 const QUANTILES: [(f64, &str); 3] = [(0.5, "0.5"), (0.9, "0.9"), (0.99, "0.99")];
@@ -50,8 +51,8 @@ impl Metrics {
         self.maybe(name, times.mean(), "seconds", &labels);
     }
 
-    /// The 99th percentile of a waiting time, over all answered requests, since most of them may not have waited at
-    /// all. 0 if less than one in a hundred waited; no metric if the servers do not show such times.
+    /// Adds the p99 of a wait time over all served requests, because most requests may not have waited at all. The
+    /// value is 0 if at most 1 % waited. No metric is added if the servers do not expose the histogram.
     fn of_all<'a>(&mut self, name: &str, rows: impl Iterator<Item = &'a Buckets>, answered: f64) {
         let whole = rows.cloned().reduce(|mut whole, row| {
             whole.add(&row);
@@ -67,7 +68,7 @@ impl Metrics {
     }
 }
 
-/// Empty without a successful scrape.
+/// Returns no metrics if no scrape succeeded.
 pub(super) fn metrics(observed: &Observed) -> Vec<report::Metric> {
     let mut metrics = Metrics::default();
     instances(observed, &mut metrics);
@@ -136,10 +137,11 @@ fn instances(observed: &Observed, metrics: &mut Metrics) {
     }
 }
 
-/// Time that a server waited for cores which it shares with others; such a server never uses all cores itself.
+/// Adds the time that a server waited for CPU cores that it shares with other processes. Such a server never uses all
+/// cores itself.
 fn waits_for_cores(change: &Change, instance: &[(&str, &str)], metrics: &mut Metrics) {
     metrics.times("server_core_wait", &change.counters.core_waits, instance);
-    // Averages: threads at a time.
+    // Divide by the duration to get the average number of concurrent threads.
     let seconds = change.elapsed.as_secs_f64().max(1e-9);
     if let Some(times) = &change.counters.core_times {
         let threads = times.without_core / seconds;
@@ -159,7 +161,7 @@ fn requests(counters: &Counters, metrics: &mut Metrics) {
         counters
             .requests
             .iter()
-            // Requests without a resource, such as those for metrics, are not the run's.
+            // Non-resource requests, such as scrapes, are not part of the run.
             .filter(|(key, requests)| !key.resource.is_empty() && requests.count() > 0.0)
             .map(|(key, requests)| (key.clone(), requests.clone())),
         Requests::count,
@@ -223,14 +225,14 @@ fn fairness(counters: &Counters, metrics: &mut Metrics) {
     }
 }
 
-/// Levels that were in use.
+/// Adds metrics for the APF priority levels that were in use.
 fn priority_levels(observed: &Observed, counters: &Counters, metrics: &mut Metrics) {
     let instances = observed.changes.instances.iter();
     let seconds = instances.map(|change| change.elapsed.as_secs_f64());
     let seconds = seconds.fold(1e-9, f64::max);
     let seats = observed.changes.sizes().seats;
     for (level, used) in &counters.seats_used {
-        // Exempt requests take no seats, but have numbers of them.
+        // Exempt requests occupy no seats, although the server reports seat metrics for them.
         let is_limited = level != "exempt";
         let Some(used) = used.mean().filter(|used| is_limited && *used > 0.0) else {
             continue;
@@ -238,7 +240,7 @@ fn priority_levels(observed: &Observed, counters: &Counters, metrics: &mut Metri
         let labels = [("priority_level", level.as_str())];
         metrics.maybe("server_seats", seats.get(level).copied(), "seats", &labels);
         metrics.add("server_seats_used", used, "ratio", &labels);
-        // The average number of waiting requests is the sum of their waits over the time (Little's law).
+        // The average queue length is the total wait time divided by the duration (Little's law).
         let waits = counters.waits.iter();
         let of_level = waits.filter(|(key, _)| key.priority_level == *level);
         let waited = of_level.fold(0.0, |sum, (_, waits)| sum + waits.sum());
@@ -247,7 +249,7 @@ fn priority_levels(observed: &Observed, counters: &Counters, metrics: &mut Metri
 }
 
 fn webhooks(counters: &Counters, metrics: &mut Metrics) {
-    // Histograms of conversions have other bounds, so they cannot be added to the others.
+    // Conversion histograms have different bucket bounds, so they cannot be merged with admission histograms.
     let rows = counters.webhooks.iter();
     let (conversions, admissions): (Vec<_>, Vec<_>) =
         rows.partition(|(key, _)| key.kind == "conversion");
@@ -277,7 +279,7 @@ fn webhooks(counters: &Counters, metrics: &mut Metrics) {
     }
 }
 
-/// What is stored, and what the caches before it had to do.
+/// Adds metrics for storage and for the watch caches in front of it.
 fn storage(observed: &Observed, counters: &Counters, metrics: &mut Metrics) {
     let sizes = observed.changes.sizes();
     metrics.maybe("server_storage_size", sizes.storage_bytes, "bytes", &[]);
@@ -333,7 +335,8 @@ fn etcd(counters: &Counters, metrics: &mut Metrics) {
     }
 }
 
-/// The rows with the largest counts, in descending order. The last row is the sum of the rest.
+/// Returns the rows with the largest counts, in descending order. Beyond the limit, the last row is the sum of the
+/// rest.
 fn largest<K: Ord, V: Clone>(
     rows: impl Iterator<Item = (K, V)>,
     count: impl Fn(&V) -> f64,

@@ -1,4 +1,4 @@
-//! Scrapes the API servers' metrics from a thread of its own, away from the measured path.
+//! Scrapes the API servers' metrics from a dedicated thread, off the measured path.
 
 use std::{
     sync::mpsc::{Receiver, Sender, channel},
@@ -13,25 +13,26 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use super::ServerMetrics;
 use crate::process::{shutdown, waiter::Waiter};
 
-/// Servers count a request when its handler returns, which may be after the client has its answer.
+/// Delay before the last scrape. Servers count a request when its handler returns, which may be after the client has
+/// received the response.
 const SETTLE: Duration = Duration::from_millis(100);
-/// Time limit of the last scrape after a signal.
+/// Timeout of the last scrape after a signal.
 const IN_HASTE: Duration = Duration::from_secs(3);
-/// More intervals are joined, two by two.
+/// Beyond this number, adjacent intervals are merged in pairs.
 const MAX_POINTS: usize = 240;
 
-/// The numbers of one instance in one interval.
+/// The metrics of one instance in one interval.
 #[derive(Clone, Debug)]
 pub struct Point {
     /// Address and port.
     pub instance: String,
-    /// From the first scrape to the end of the interval.
+    /// The time from the first scrape to the end of the interval.
     pub at: Duration,
     pub elapsed: Duration,
     pub cpu_seconds: Option<f64>,
-    /// The largest in the interval.
+    /// The maximum in the interval.
     pub resident_bytes: Option<f64>,
-    /// Requests for resources, without watches.
+    /// Resource requests, excluding watches.
     pub requests: f64,
     pub times: Buckets,
 }
@@ -69,25 +70,26 @@ impl Point {
 pub struct Observed {
     pub before: Scrape,
     pub after: Scrape,
-    /// Between `before` and `after`, with the scrapes in between.
+    /// The changes between `before` and `after`, accumulated over the scrapes in between.
     pub changes: Changes,
-    /// For each interval, a point for each instance. Neighbours are joined if there are too many.
+    /// One point per instance for each interval. Adjacent intervals are merged if there are too many.
     pub points: Vec<Vec<Point>>,
-    /// True for a simulator in this process, whose memory is this process's.
+    /// Whether the server is an in-process simulator, which shares the memory of this process.
     pub in_process: bool,
-    /// True if the user asked for the server's numbers.
+    /// Whether the user requested server metrics.
     pub asked: bool,
-    /// True if [`Observer::anew`] failed, so that the numbers include the preparation of runners.
+    /// Whether [`Observer::reset_baseline`] failed, so that the metrics include the setup of the runners.
     pub begins_early: bool,
 }
 
 impl Observed {
-    /// False for a scrape that is late or has fewer instances: then the first one stays.
+    /// Replaces the first scrape. Returns `false`, and keeps the first scrape, if the new one is late or covers fewer
+    /// instances.
     fn begin_anew(&mut self, scrape: &Scrape, by: Instant) -> bool {
         let before = &self.before;
         let sees_less = scrape.failures.len() > before.failures.len()
             || scrape.samples.len() < before.samples.len();
-        // Compare the times of the samples: instances that do not answer delay the scrape as a whole.
+        // Compare the timestamps of the samples, because unresponsive instances delay the scrape as a whole.
         let is_late = scrape.samples.iter().any(|sample| sample.taken > by);
         self.begins_early = sees_less || is_late;
         if !self.begins_early {
@@ -109,14 +111,14 @@ pub struct Observer {
 
 #[derive(Debug)]
 enum Order {
-    /// Replace the first scrape, if the new one is done in time.
+    /// Replace the first scrape, if the new one completes in time.
     Anew { by: Instant },
-    /// Take the last scrape, within the time limit if there is one.
+    /// Take the last scrape, with an optional timeout.
     Finish(Option<Duration>),
 }
 
 impl Observer {
-    /// Returns at once, while the first scrape begins. None with [`ServerMetrics::Off`].
+    /// Starts the first scrape in the background and returns immediately. Returns `None` for [`ServerMetrics::Off`].
     pub fn begin(target: &Target, in_process: bool, when: ServerMetrics) -> Option<Self> {
         let every = match when {
             ServerMetrics::Off => return None,
@@ -166,31 +168,32 @@ impl Observer {
         }
     }
 
-    /// Waits for the end of the first scrape, which has a time limit. From then on the server is left alone.
+    /// Waits for the first scrape, which has a timeout. After that, the observer sends only the periodic scrapes, if
+    /// any, and the scrapes that the caller triggers.
     pub fn ready(&mut self) {
         if let Some(ready) = self.ready.take() {
-            // An error means that the thread is gone, which `finish` notices.
+            // An error means that the thread has exited, which `finish` handles.
             ready.recv().ok();
         }
     }
 
-    /// Replaces the first scrape once all runners are ready, so that their preparation does not count. The first
-    /// scrape stays, and the report says so, if the new one is not done `by` then, or has fewer instances.
+    /// Replaces the first scrape once all runners are ready, so that their setup is not counted. If the new scrape
+    /// misses the `deadline` or covers fewer instances, the first scrape remains and the report has a finding.
     pub fn anew(&self, by: Instant) {
         self.orders.send(Order::Anew { by }).ok();
     }
 
-    /// Intervals since the last call.
+    /// Returns the intervals that have ended since the last call.
     pub fn news(&self) -> Vec<Vec<Point>> {
         self.points.try_iter().collect()
     }
 
-    /// Takes the last scrape, with a short time limit if the run is being stopped.
+    /// Takes the last scrape, with a short timeout if the run is being stopped.
     pub fn finish(mut self, stop: &Stop) -> Observed {
         self.ready();
         let limit = stop.is_stopped().then_some(IN_HASTE);
         self.orders.send(Order::Finish(limit)).ok();
-        // A panic of the thread has been printed; the run goes on without the server's numbers.
+        // If the thread panicked, the panic was already printed. The run continues without server metrics.
         self.thread.join().unwrap_or_default()
     }
 }
@@ -210,10 +213,10 @@ async fn watch(
     let mut last = observed.before.clone();
     let mut due = tokio::time::Instant::now();
     let limit = loop {
-        // None if the sum of time and interval cannot be represented.
+        // `None` if adding the interval overflows.
         let next = every
             .and_then(|every| due.checked_add(every))
-            // After a scrape that took longer than the interval, the missed ones are not made up for.
+            // If a scrape took longer than the interval, skip the missed scrapes.
             .map(|next| next.max(tokio::time::Instant::now()));
         let tick = async {
             match next {
@@ -243,7 +246,7 @@ async fn watch(
                 };
                 let changes = Changes::up_to(&mut last, look);
                 if changes.instances.is_empty() {
-                    // No instance answered, so the interval goes on.
+                    // No instance responded, so the interval is extended.
                     observed.changes.add(&changes);
                     continue;
                 }
@@ -260,7 +263,7 @@ async fn watch(
         }
     };
     if every.is_none() && observed.before.samples.is_empty() {
-        // Without a first scrape there is nothing to compare the last one with.
+        // Without a first scrape, there is no baseline for the last scrape.
         return;
     }
     tokio::time::sleep(SETTLE).await;
@@ -268,7 +271,7 @@ async fn watch(
         Some(limit) => scraper.with_deadline(limit),
         None => scraper,
     };
-    // Longer than the scraper's own deadline, which keeps the instances that have responded.
+    // Allow more than the scraper's own deadline, which preserves the samples of the instances that have responded.
     let scrape = shutdown::with_grace(IN_HASTE + Duration::from_secs(1), scraper.scrape());
     let Some(after) = scrape.await else {
         return;
@@ -283,7 +286,7 @@ async fn watch(
     observed.changes.add(&rest);
 }
 
-/// Adds an interval. If there are too many, neighbours are joined, so that the whole run stays covered.
+/// Appends an interval. If there are too many, adjacent intervals are merged, so that the whole run stays covered.
 fn push(points: &mut Vec<Vec<Point>>, next: Vec<Point>) {
     points.push(next);
     if points.len() <= MAX_POINTS {

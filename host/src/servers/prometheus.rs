@@ -1,13 +1,13 @@
-//! Queries of Prometheus about the time of a run, and limits on the answers.
+//! Queries Prometheus for the time window of a run, and defines thresholds on the results.
 //!
-//! Input: a file of queries, and the URL of a Prometheus. Output: metrics of the report with the names of the
-//! queries, and limits that are judged like all others.
+//! The inputs are a queries file and a Prometheus URL. The outputs are report metrics named after the queries, and
+//! thresholds that are evaluated like any other.
 //!
 //! ```text
-//! queries (the file, checked) → client (HTTP API) → evaluate (one answer each, aggregated) → report
+//! queries (parsed and validated) → client (HTTP API) → evaluate (aggregates each result) → report
 //! ```
 //!
-//! A limit on an answer without values is missed, unless the file says otherwise.
+//! A threshold on an empty result fails, unless the file specifies otherwise.
 
 mod client;
 mod evaluate;
@@ -36,18 +36,18 @@ use crate::process::{
 
 #[derive(Clone, Debug, Default)]
 pub struct Access {
-    /// Base URL; may have a path.
+    /// The base URL, which may include a path.
     pub url: String,
-    /// Holds a bearer token; read again for each query.
+    /// A file with a bearer token. It is read again for each query.
     pub token_file: Option<PathBuf>,
-    /// Holds `USER:PASSWORD` in one line.
+    /// A file with `USER:PASSWORD` on one line.
     pub basic_auth_file: Option<PathBuf>,
-    /// CA certificates in PEM form, which replace the machine's.
+    /// A file with PEM CA certificates, which replace the system's CAs.
     pub ca_file: Option<PathBuf>,
     pub insecure_skip_tls_verify: bool,
 }
 
-/// The queries about a run, and where to send them.
+/// The queries for a run, and the Prometheus server that receives them.
 #[derive(Clone, Debug)]
 pub struct Source {
     pub access: Access,
@@ -56,7 +56,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// Sends every query once before a run, so that a typing error costs no run.
+    /// Sends every query once before a run, so that a typo does not waste the run.
     pub fn check(&self) -> Result<(), Failed> {
         let checked = run(async {
             let client = Client::new(&self.access)?;
@@ -72,8 +72,8 @@ impl Source {
         checked.map_err(ClientError::into_failed)
     }
 
-    /// Waits until Prometheus has scraped once more after the run, then sends all queries. The window is one scrape
-    /// interval wider on each side, so that it holds the values before and after.
+    /// Waits until Prometheus has scraped again after the run, then sends all queries. The window is extended by one
+    /// scrape interval on each side, so that it includes the values before and after the run.
     pub fn about_run(
         &self,
         start: SystemTime,
@@ -85,7 +85,7 @@ impl Source {
             return Answers::default();
         }
         let settle = self.queries.settle;
-        // Do not wait for a time that cannot be represented: the measurements are worth more.
+        // Skip the wait if the time overflows, rather than lose the measurements.
         let wait = end
             .checked_add(settle)
             .and_then(|settled| settled.duration_since(SystemTime::now()).ok())
@@ -112,11 +112,12 @@ impl Source {
         asked.unwrap_or_else(|error: ClientError| Answers::failed(&self.queries, &error))
     }
 
-    /// Sends the queries about a window as it is. If Prometheus goes away meanwhile, the answers have the failures.
+    /// Sends the queries for exactly this window. If Prometheus becomes unreachable meanwhile, the results contain the
+    /// failures.
     pub fn about(&self, window: &Window) -> Result<Answers, ClientError> {
         run(async {
             let client = Client::new(&self.access)?;
-            // Fails if Prometheus is away, whatever it would say about the queries.
+            // Fail early if Prometheus is unreachable, regardless of the queries.
             client.instant("vector(1)", "vector(1)", window.end).await?;
             let mut answers = evaluate::ask(&client, &self.queries, window).await;
             match answers.failures.iter().position(ClientError::is_usage) {

@@ -1,4 +1,4 @@
-//! The client's side of the comparison with the server: number and service time of answers, by type of request.
+//! The client's side of the comparison with the server: response counts and service times by request type.
 
 use std::collections::BTreeMap;
 
@@ -14,14 +14,14 @@ pub struct Sent(pub(super) BTreeMap<RequestKey, Ours>);
 
 #[derive(Debug)]
 pub(super) struct Ours {
-    /// Answers that the server must have counted.
+    /// The number of responses that the server must have counted.
     pub(super) answered: u64,
     pub(super) succeeded: u64,
     pub(super) service: TimeHistogram,
 }
 
 impl Sent {
-    /// Adds requests of this process, without series for several types of requests.
+    /// Adds the requests of this process. Series with mixed request types are skipped.
     pub fn add_phases(&mut self, phases: &[MeasuredPhase], classes: &Classes) {
         for series in phases.iter().flat_map(|phase| &phase.report.series) {
             if let Some(Class::One(key)) = classes.of(&series.name) {
@@ -30,7 +30,7 @@ impl Sent {
         }
     }
 
-    /// Adds requests of runners from their report, as far as the names of series have kperf's form.
+    /// Adds the runners' requests from their report. Series whose names do not have kperf's form are skipped.
     pub fn add_report(&mut self, report: &report::Report) {
         for series in &report.series {
             if let Some(key) = of_name(&series.name) {

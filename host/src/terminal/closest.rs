@@ -1,6 +1,6 @@
 //! Suggestions for misspelt words.
 
-/// None if no known word is similar.
+/// Returns the candidate that is most similar to `word`, or `None` if no candidate is similar.
 pub(crate) fn closest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) -> Option<&'a str> {
     let word = word.to_lowercase();
     known

@@ -1,4 +1,4 @@
-//! A picture that fills the terminal. However the run ends, the terminal is as before afterwards.
+//! Full-screen terminal mode. The terminal is restored however the run ends.
 
 use std::{
     io::{self, Stderr, Write as _},
@@ -19,9 +19,9 @@ use ratatui::{
     prelude::CrosstermBackend,
 };
 
-/// The terminal's settings, and the messages that wait for the end of the picture. None without a picture.
+/// The original terminal settings, and the messages buffered until full-screen mode ends. `None` outside of that mode.
 static HELD: Mutex<Option<Held>> = Mutex::new(None);
-/// A thread that panics may hold the lock while the panic hook waits for it.
+/// A panicking thread may hold the lock while the panic hook waits for it.
 const LONGEST_WAIT: Duration = Duration::from_millis(200);
 
 struct Held {
@@ -29,12 +29,12 @@ struct Held {
     said: String,
 }
 
-/// The picture is there until this is dropped.
+/// Keeps the terminal in full-screen mode until it is dropped.
 #[derive(Debug)]
 pub struct FullScreen(Terminal<CrosstermBackend<Stderr>>);
 
 impl FullScreen {
-    /// Fails without a terminal, or if another program has it at the moment.
+    /// Fails if there is no terminal, or if this process is not in its foreground.
     pub fn open() -> io::Result<Self> {
         static HOOK: Once = Once::new();
         // The terminal would stop a background process that changes its settings.
@@ -44,7 +44,7 @@ impl FullScreen {
         let screen = Terminal::new(CrosstermBackend::new(io::stderr()))?;
         let settings = termios::tcgetattr(io::stderr())?;
         let mut own = settings.clone();
-        // Typed keys would be written into the picture, and Ctrl-Z would leave the picture on the terminal. Ctrl-C
+        // Typed keys would be echoed onto the screen, and Ctrl-Z would leave the terminal in full-screen mode. Ctrl-C
         // still works.
         own.local_flags.remove(LocalFlags::ECHO);
         own.control_chars[SpecialCharacterIndices::VSUSP as usize] = libc::_POSIX_VDISABLE;
@@ -64,7 +64,7 @@ impl FullScreen {
     }
 
     pub fn draw(&mut self, picture: impl FnOnce(&mut Frame<'_>)) {
-        // A run goes on without its terminal.
+        // The run continues even if its terminal is gone.
         self.0.draw(picture).ok();
     }
 }
@@ -75,7 +75,7 @@ impl Drop for FullScreen {
     }
 }
 
-/// Restores the terminal, and prints the messages that have waited. Does nothing without a picture.
+/// Restores the terminal and prints the buffered messages. Does nothing outside of full-screen mode.
 pub fn leave() {
     let held = HELD.try_lock_for(LONGEST_WAIT);
     let Some(held) = held.and_then(|mut held| held.take()) else {
@@ -86,7 +86,7 @@ pub fn leave() {
     io::stderr().write_all(held.said.as_bytes()).ok();
 }
 
-/// Keeps lines until the picture ends. False without a picture: the caller has to print them.
+/// Buffers lines until full-screen mode ends. Returns false outside of that mode, where the caller must print them.
 pub(super) fn keep(lines: &str) -> bool {
     let mut held = HELD.lock();
     if let Some(held) = &mut *held {
@@ -95,7 +95,7 @@ pub(super) fn keep(lines: &str) -> bool {
     held.is_some()
 }
 
-/// The last lines that wait for the end of the picture.
+/// The last `count` buffered lines.
 pub fn last_said(count: usize) -> Vec<String> {
     let held = HELD.lock();
     let said = held.as_ref().map_or("", |held| &held.said);

@@ -1,5 +1,5 @@
-//! The files from which `plugin new` makes projects: templates by language and world, and the SDK or interface that
-//! they need.
+//! Collects the files from which `plugin new` creates projects: the templates by language and world, and the SDK or WIT
+//! that they need.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,13 +9,14 @@ use serde_json::Value;
 
 use crate::{Result, read};
 
-/// Examples in other languages than Rust, each in a folder `LANGUAGE-WORLD`.
+/// The directory of the examples in languages other than Rust. Each has a subdirectory `LANGUAGE-WORLD`.
 pub(crate) const LANGUAGES: &str = "examples/languages";
 
-/// Files by path, relative to a folder and with `/`. Each is a text, or a list of bytes.
+/// File contents by relative path, with `/` as the separator. Each value is a string or an array of bytes.
 type Files = BTreeMap<String, Value>;
 
-/// Folders by name: `sdk` for projects in Rust, `wit` for the others, and each template as `LANGUAGE-WORLD`.
+/// Returns the file sets by name: `sdk` for Rust projects, `wit` for other languages, and `LANGUAGE-WORLD` for each
+/// template.
 pub(crate) fn all(root: &Path) -> Result<BTreeMap<String, Files>> {
     let mut all = BTreeMap::new();
     let mut sdk = Files::new();
@@ -40,8 +41,8 @@ pub(crate) fn all(root: &Path) -> Result<BTreeMap<String, Files>> {
     Ok(all)
 }
 
-/// Leaves out what a folder's `.gitignore` names, because a build made it, and `wit`, a link to the interface, which is
-/// included once for all projects.
+/// Adds the files below `path` recursively. Skips build outputs that a `.gitignore` lists, and the `wit` symlink,
+/// because the WIT is included once for all projects.
 fn collect(path: &Path, name: &str, files: &mut Files) -> Result<()> {
     if path.is_file() {
         let content = match String::from_utf8(read(path)?) {

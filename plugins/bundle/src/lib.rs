@@ -1,7 +1,7 @@
-//! The first-party plugins, compiled and bundled, and the SDK as `plugin new` hands it out.
+//! The compiled built-in plugins, and the SDK sources that `plugin new` copies into projects.
 //!
-//! The build script compiles every plugin in `plugins/` for `wasm32-wasip2`; this crate embeds the components, so that
-//! one binary is a complete tool. Nothing here runs them.
+//! The build script compiles every plugin in `plugins/` for `wasm32-wasip2`. This crate embeds the components, so that
+//! the binary is self-contained. It does not run them.
 
 mod project;
 
@@ -13,14 +13,14 @@ pub use project::{Template, templates, world, world_file};
 
 #[derive(Clone, Copy)]
 pub struct Bundled {
-    /// Name with `_`, for example `quorum_list`.
+    /// The name in snake case, for example `quorum_list`.
     pub name: &'static str,
-    /// The plugin's own summary, one sentence.
+    /// The plugin's one-sentence summary.
     pub summary: &'static str,
-    /// Other names of the plugin.
+    /// Alternative names of the plugin.
     pub aliases: &'static [&'static str],
     pub size_bytes: usize,
-    /// Offset of name and summary in the component, if several plugins share it.
+    /// The offset of the name and summary in the component, if several plugins share the component.
     text_at: Option<usize>,
     deflated: &'static [u8],
 }
@@ -29,8 +29,8 @@ impl Bundled {
     #[must_use]
     pub fn wasm(&self) -> Vec<u8> {
         let mut wasm = Vec::with_capacity(self.size_bytes);
-        // The build script made this data, so that reading cannot fail. If it did, the host would refuse the incomplete
-        // plugin as damaged.
+        // The build script produced this data, so decompression cannot fail. If it did, the host would reject the
+        // truncated plugin as corrupt.
         DeflateDecoder::new(self.deflated)
             .read_to_end(&mut wasm)
             .ok();
@@ -56,7 +56,8 @@ pub fn all() -> &'static [Bundled] {
     ALL
 }
 
-/// The plugin of this name; `quorum_list`, `quorum-list`, `quorum_list.wasm` and `quorum-list.wasm` are the same.
+/// Finds a plugin by name or alias. `quorum_list`, `quorum-list`, `quorum_list.wasm` and `quorum-list.wasm` are
+/// equivalent.
 pub fn find(name: &str) -> Option<&'static Bundled> {
     let name = name.strip_suffix(".wasm").unwrap_or(name).replace('-', "_");
     let is_meant = |bundled: &&Bundled| bundled.name == name || bundled.aliases.contains(&&*name);
@@ -77,10 +78,10 @@ mod tests {
             let wasm = bundled.wasm();
             assert_eq!(wasm[..8], COMPONENT, "{}", bundled.name);
             assert_eq!(wasm.len(), bundled.size_bytes, "{}", bundled.name);
-            // Benchmarks that read templates bring a template engine, YAML and schemas.
+            // Benchmarks that read templates include a template engine, a YAML parser and schemas.
             assert!(wasm.len() < 2 << 20, "{bundled:?}");
         }
-        // No name is there twice.
+        // Names are sorted and unique.
         let is_before = |pair: &[Bundled]| matches!(pair, [a, b] if a.name < b.name);
         assert!(all().windows(2).all(is_before));
     }

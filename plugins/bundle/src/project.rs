@@ -1,5 +1,5 @@
-//! Makes new plugin projects from a template. The SDK or interface that the template needs is copied into the project,
-//! so that it builds in any folder.
+//! Creates plugin projects from templates. The SDK or WIT that a template needs is copied into the project, so that the
+//! project builds in any directory.
 
 use std::{
     collections::BTreeMap,
@@ -11,27 +11,27 @@ use std::{
 use flate2::read::DeflateDecoder;
 use serde_json::Value;
 
-/// Files by path, relative to a folder and with `/`. Each is a text, or a list of bytes.
+/// File contents by relative path, with `/` as the separator. Each value is a string or an array of bytes.
 type Files = BTreeMap<String, Value>;
 
-/// Folders by name: `sdk`, `wit`, and each template as `LANGUAGE-WORLD`. Empty if the data cannot be read, which a test
-/// rules out.
+/// The file sets by name: `sdk`, `wit`, and `LANGUAGE-WORLD` for each template. Empty if the embedded data cannot be
+/// read, which a test rules out.
 static FOLDERS: LazyLock<BTreeMap<String, Files>> = LazyLock::new(|| {
     let deflated: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/projects.json.z"));
     serde_json::from_reader(DeflateDecoder::new(deflated)).unwrap_or_default()
 });
 
-/// Name of the plugin in the templates, which the name of the project replaces.
+/// The plugin name used in the templates, which is replaced by the name of the project.
 const NAME: &str = "hot-pods";
-/// Suffix of the templates' manifests. Without it, cargo would take them for packages of this repository.
+/// The suffix of the templates' manifests. Without it, cargo would treat them as packages of this repository.
 const MANIFEST_SUFFIX: &str = ".template";
 
-/// A template for a plugin project, which builds as it is.
+/// A template for a plugin project that builds without changes.
 #[derive(Clone, Copy, Debug)]
 pub struct Template {
     /// `rust`, `c`, `go`, `javascript` or `python`.
     pub language: &'static str,
-    /// What kind of plugin it makes: `generator`, `benchmark`, `exporter` or `tool`.
+    /// The kind of plugin: `generator`, `benchmark`, `exporter` or `tool`.
     pub world: &'static str,
     files: &'static Files,
 }
@@ -50,13 +50,13 @@ pub fn templates() -> Vec<Template> {
     named.collect()
 }
 
-/// Where projects in C and Go keep the type of their world.
+/// Returns the path at which C and Go projects store the encoded type of their world.
 #[must_use]
 pub fn world_file(name: &str) -> PathBuf {
     Path::new("wit").join(format!("{name}.world"))
 }
 
-/// The type of a world, such as `generator`, as compilers write it into core modules.
+/// Returns the encoded type of a world, such as `generator`, as compilers embed it in core modules.
 #[must_use]
 pub fn world(name: &str) -> Option<Vec<u8>> {
     let sdk = FOLDERS.get("sdk")?;
@@ -71,13 +71,14 @@ fn bytes(content: &Value) -> Vec<u8> {
 }
 
 impl Template {
-    /// Writes a new project into `dir`, which must not exist or be empty: the template under the name `name`, and beside it
-    /// what it builds on, the SDK in `kperf-sdk` for Rust and the interface in `wit` for others. Returns what was written.
+    /// Writes a new project called `name` into `dir`, which must be empty or not exist. The project includes its
+    /// dependencies: the SDK in `kperf-sdk` for Rust, or the WIT in `wit` for other languages. Returns the paths of the
+    /// written files.
     ///
     /// # Errors
     ///
-    /// `InvalidInput` if the name does not suit a plugin (lower-case words joined by `-` or `_`), `AlreadyExists` if the
-    /// folder holds something, and whatever the file system says.
+    /// Returns `InvalidInput` if `name` is not a valid plugin name (lower-case words joined by `-` or `_`),
+    /// `AlreadyExists` if the directory is not empty, or any file system error.
     pub fn write(&self, dir: &Path, name: &str) -> io::Result<Vec<PathBuf>> {
         check_name(name)?;
         fs::create_dir_all(dir)?;
@@ -103,7 +104,7 @@ impl Template {
         if matches!(self.language, "c" | "go")
             && let Some(world) = world(self.world)
         {
-            // Fits the bindings of the project, which a later release does not change.
+            // This copy matches the project's bindings, which a later release does not change.
             written.push(write(&dir.join(world_file(self.world)), &world)?);
         }
         Ok(written)

@@ -1,12 +1,12 @@
-//! Makes sure that the Rust toolchain in use can build WebAssembly components.
+//! Ensures that the active Rust toolchain can build WebAssembly components.
 //!
-//! `rustup target add` adds the standard library for the target to the toolchain in use, in the same version. It
-//! updates nothing, and does not change other toolchains. A `rust-toolchain.toml` that names the target could not do
-//! this: if rustup installs toolchains automatically, it would also update the user's `stable`, and if not, the build
-//! would fail.
+//! `rustup target add` adds the target's standard library to the active toolchain, in the same version. It updates
+//! nothing and does not change other toolchains. A `rust-toolchain.toml` that names the target could not do this: if
+//! rustup installs toolchains automatically, it would also update the user's `stable`, and otherwise the build would
+//! fail.
 //!
-//! The crates of the host depend on this one, although they do not use it: if the target cannot be installed, the build
-//! then fails before compiling them.
+//! The host crates depend on this crate without using it, so that the build fails before compiling them if the target
+//! cannot be installed.
 
 use std::env;
 use std::fs::File;
@@ -16,17 +16,17 @@ use std::process::Command;
 /// The target for which components are built.
 pub const TARGET: &str = "wasm32-wasip2";
 
-/// Tells a crate's folder in `plugins/` of the repository from its unpacked package. Packages bring the plugins compiled,
-/// and so do not need [`TARGET`].
+/// Returns true if `crate_dir` is in `plugins/` of the repository rather than an unpacked package. Packages ship
+/// precompiled plugins, so they do not need [`TARGET`].
 #[must_use]
 pub fn is_in_repository(folder: &Path) -> bool {
     folder.join("../bundle/build/projects.rs").is_file()
 }
 
-/// Installs the standard library of [`TARGET`] into the toolchain in use, if it is not there.
+/// Installs the standard library for [`TARGET`] into the active toolchain if it is missing.
 ///
 /// # Errors
-/// It is not there and cannot be installed; the text says what to do.
+/// Returns a message with instructions if the library is missing and cannot be installed.
 pub fn ensure() -> Result<(), String> {
     installed().map_err(|why| {
         format!(
@@ -40,7 +40,7 @@ pub fn ensure() -> Result<(), String> {
 
 fn installed() -> Result<(), String> {
     let library = standard_library()?;
-    // If several builds run at the same time, only one may install.
+    // Lock the toolchain directory, so that only one of several concurrent builds installs the target.
     let toolchain = library
         .ancestors()
         .nth(2)
@@ -69,7 +69,7 @@ fn installed() -> Result<(), String> {
     ))
 }
 
-/// The folder of the target's standard library in the toolchain in use, whether it is there or not.
+/// Returns the directory of the target's standard library in the active toolchain. The directory may not exist.
 fn standard_library() -> Result<PathBuf, String> {
     let rustc = env::var_os("RUSTC").unwrap_or_else(|| "rustc".into());
     let output = Command::new(&rustc)

@@ -1,4 +1,4 @@
-//! Durations as Go reads and writes them, in nanoseconds.
+//! Parses and formats durations in Go's syntax. Values are in nanoseconds.
 //!
 //! [`parse`] follows Go exactly. Callers with other rules for signs, units or range build on [`terms`].
 
@@ -51,8 +51,8 @@ pub fn single_term(text: &str) -> Option<Term<'_>> {
     terms.next().filter(|_| terms.next().is_none())
 }
 
-/// Reads a text as Go's `time.ParseDuration` does, in nanoseconds. Errors are in Go's words: the text is no duration,
-/// or it is longer than 292 years.
+/// Parses a duration into nanoseconds, as Go's `time.ParseDuration` does. Fails with Go's error message if the text is
+/// invalid or the duration exceeds 292 years.
 pub fn parse(text: &str) -> Result<i64, String> {
     let invalid = || format!("invalid duration {text:?}");
     let (negative, rest) = match text.strip_prefix('-') {
@@ -98,10 +98,10 @@ pub fn parse(text: &str) -> Result<i64, String> {
     }
 }
 
-/// Nanoseconds of `0.<fraction>` units, rounded down.
+/// Returns `0.<fraction>` units in nanoseconds, rounded down.
 fn fraction_ns(fraction: &str, unit_ns: u64) -> u64 {
     let (mut value, mut scale) = (0_u128, 1_u128);
-    // The longest unit is an hour, 3.6e12 ns, so that digits beyond the 18th cannot matter.
+    // The largest unit is an hour (3.6e12 ns), so digits beyond the 18th cannot affect the result.
     for digit in fraction.chars().take(18).filter_map(|c| c.to_digit(10)) {
         value = value * 10 + u128::from(digit);
         scale *= 10;
@@ -109,7 +109,7 @@ fn fraction_ns(fraction: &str, unit_ns: u64) -> u64 {
     u64::try_from(value * u128::from(unit_ns) / scale).unwrap_or(0)
 }
 
-/// Nanoseconds as `time.Duration.String` writes it: `1m40.072897445s`, `367.139837ms`, `0s`.
+/// Formats nanoseconds as Go's `time.Duration.String` does: `1m40.072897445s`, `367.139837ms`, `0s`.
 pub fn text(ns: u64) -> String {
     match ns {
         0 => "0s".to_owned(),
@@ -128,7 +128,7 @@ pub fn text(ns: u64) -> String {
     }
 }
 
-/// `value` / 10^`places` without trailing zeros.
+/// Formats `value` / 10^`places` without trailing zeros.
 fn decimal(value: u64, places: u32) -> String {
     let unit = 10_u64.pow(places);
     let (whole, rest) = (value / unit, value % unit);

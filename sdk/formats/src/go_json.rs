@@ -1,16 +1,15 @@
-//! JSON as Go's `encoding/json` writes it with an indent of two spaces.
+//! Serialises JSON byte for byte as Go's `encoding/json` does, by default with an indent of two spaces.
 //!
-//! Input: anything serialisable. Output: the bytes a Go program would have written for the same values, so that
-//! text comparisons and parsers made for kperf's files keep working. Differences from serde_json's pretty printing:
-//! floats have no `.0` and turn to exponents below 1e-6 and from 1e21, `&`, `<`, `>` and two line separators are
-//! escaped in strings, and the text ends with a line feed.
+//! Text comparisons and parsers that were written for kperf's files depend on this. The output differs from
+//! serde_json's pretty printing in three ways: floats have no `.0`, and use an exponent below 1e-6 and from 1e21; `&`,
+//! `<`, `>`, U+2028 and U+2029 are escaped in strings; and the text ends with a line feed.
 
 use std::io;
 
 use serde::Serialize;
 use serde_json::ser::{CharEscape, CompactFormatter, Formatter, PrettyFormatter, Serializer};
 
-/// Writes `value` as indented JSON, and a line feed.
+/// Writes `value` as indented JSON, followed by a line feed.
 pub fn write<W: io::Write, T: Serialize>(mut to: W, value: &T) -> io::Result<()> {
     let pretty = PrettyFormatter::with_indent(b"  ");
     value.serialize(&mut Serializer::with_formatter(
@@ -20,22 +19,22 @@ pub fn write<W: io::Write, T: Serialize>(mut to: W, value: &T) -> io::Result<()>
     to.write_all(b"\n")
 }
 
-/// Layout of a JSON text.
+/// The layout of the JSON output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Style {
-    /// As `json.Marshal` writes it.
+    /// One line, like `json.Marshal`.
     OneLine,
-    /// In one line, with `&`, `<` and `>` as they are.
+    /// One line, without escaping `&`, `<` and `>`.
     Raw,
-    /// As `json.MarshalIndent` writes it, with two spaces.
+    /// Like `json.MarshalIndent` with two spaces.
     Indented,
 }
 
-/// A value as JSON, without a line feed at its end.
+/// Serialises `value` as JSON, without a trailing line feed.
 pub fn text<T: Serialize>(value: &T, style: Style) -> String {
     let mut bytes = Vec::new();
     let escapes = style != Style::Raw;
-    // Cannot fail: all keys are texts, and writing to memory always succeeds.
+    // Cannot fail: all keys are strings, and writing to memory always succeeds.
     let _ = match style {
         Style::Indented => write(&mut bytes, value),
         _ => value
@@ -50,10 +49,10 @@ pub fn text<T: Serialize>(value: &T, style: Style) -> String {
     text
 }
 
-/// If true, characters with a meaning in HTML are escaped.
+/// Wraps a formatter to match Go's output. The flag enables HTML escaping.
 struct GoFormatter<F>(F, bool);
 
-/// Passes these methods on to the inner formatter.
+/// Delegates the listed methods to the inner formatter.
 macro_rules! as_pretty {
     ($($name:ident($($argument:ident: $type:ty)?),)+) => {
         $(fn $name<W: io::Write + ?Sized>(
@@ -104,7 +103,7 @@ impl<F: Formatter> Formatter for GoFormatter<F> {
     }
 }
 
-/// Go escapes these so that JSON can stand inside HTML and JavaScript.
+/// Returns the escape sequence that Go uses so that JSON can be embedded in HTML and JavaScript.
 fn html_escape(c: char) -> Option<&'static str> {
     match c {
         '&' => Some("\\u0026"),
@@ -116,7 +115,7 @@ fn html_escape(c: char) -> Option<&'static str> {
     }
 }
 
-/// The shortest digits that read back as `value`, with an exponent where Go writes one.
+/// Formats `value` with the shortest digits that round-trip, using an exponent where Go does.
 fn float(value: f64) -> String {
     let size = value.abs();
     if size == 0.0 || (1e-6..1e21).contains(&size) {
@@ -129,7 +128,7 @@ fn float(value: f64) -> String {
     }
 }
 
-/// Seconds with the same rounding as Go's `time.Duration.Seconds`, to the last bit.
+/// Converts nanoseconds to seconds with exactly the same rounding as Go's `time.Duration.Seconds`.
 pub fn seconds(ns: u64) -> f64 {
     (ns / 1_000_000_000) as f64 + (ns % 1_000_000_000) as f64 / 1e9
 }

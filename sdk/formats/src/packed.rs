@@ -1,18 +1,19 @@
-//! Documents of a report that are too long for it, or no text: benchmarks pack them, exporters unpack them.
+//! The gzip and base64 encoding of large or binary report documents. Benchmarks pack documents, and exporters unpack
+//! them.
 
 use std::io::{self, BufWriter, Read as _, Write};
 
 use base64::{engine::general_purpose::STANDARD, read::DecoderReader, write::EncoderStringWriter};
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 
-/// The label of a packed document, and its value.
+/// The label that marks a packed document. Its value is [`ENCODING`].
 pub const LABEL: &str = "encoding";
 pub const ENCODING: &str = "gzip+base64";
 
-/// A few megabytes of gzip can hold gigabytes.
+/// Limits the unpacked size, because a few megabytes of gzip can expand to gigabytes.
 const MOST_BYTES: u64 = 512 << 20;
 
-/// The text of a document with what `write` writes.
+/// Compresses and encodes the bytes that `write` produces.
 pub fn pack(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<String> {
     let text = EncoderStringWriter::new(&STANDARD);
     let mut gzip = BufWriter::new(GzEncoder::new(text, Compression::new(3)));

@@ -1,18 +1,19 @@
-//! Quantities as Kubernetes writes them: `100m`, `1.5`, `128Mi`, `1k`, `2e3`.
+//! Parses Kubernetes resource quantities, such as `100m`, `1.5`, `128Mi`, `1k` and `2e3`.
 
 use serde_json::Value;
 
-/// Digits after the point that are read exactly. With this many, the largest quantity still fits into a `u128`.
+/// The number of fractional digits that are parsed exactly. With this many, the largest quantity still fits into a
+/// `u128`.
 const EXACT_DIGITS: u8 = 16;
 
-/// A quantity in thousandths of its unit. As in Kubernetes, smaller parts are rounded up, and quantities that do not fit
-/// into an `i64` are capped. `None` if the value is no quantity.
+/// Parses a quantity into thousandths of its unit. As in Kubernetes, smaller fractions are rounded up, and values that
+/// do not fit into an `i64` are capped. Returns `None` if the value is not a valid quantity.
 #[must_use]
 pub fn milli(quantity: &Value) -> Option<i64> {
     read(quantity).map(|(is_negative, milli)| signed(is_negative, milli))
 }
 
-/// The quantity in whole units, rounded up.
+/// Parses a quantity into whole units, rounded up.
 #[must_use]
 pub fn whole(quantity: &Value) -> Option<i64> {
     read(quantity).map(|(is_negative, milli)| signed(is_negative, milli.div_ceil(1000)))
@@ -23,7 +24,7 @@ fn signed(is_negative: bool, amount: u128) -> i64 {
     if is_negative { -amount } else { amount }
 }
 
-/// True if the quantity is negative, and its size in thousandths.
+/// Returns whether the quantity is negative, and its magnitude in thousandths.
 fn read(quantity: &Value) -> Option<(bool, u128)> {
     match quantity {
         Value::String(text) => parse(text),
@@ -48,7 +49,7 @@ fn parse(text: &str) -> Option<(bool, u128)> {
     let (fraction, beyond) = fraction.split_at(fraction.len().min(width));
     let digits = format!("{whole}{fraction:0<width$}");
     let is_more = beyond.contains(|c| c != '0');
-    // A number that does not fit is too large for a quantity, too.
+    // A number that overflows `u128` is also too large for a quantity, so saturate.
     let amount = digits.parse::<u128>().unwrap_or(u128::MAX);
     let amount = amount.saturating_add(is_more.into()).saturating_mul(factor);
     let exponent = exponent.saturating_add(3 - i32::from(EXACT_DIGITS));
@@ -62,7 +63,7 @@ fn parse(text: &str) -> Option<(bool, u128)> {
     Some((is_negative, milli))
 }
 
-/// The factor that a suffix stands for: a power of two, and the exponent of a power of ten.
+/// Returns the multiplier of a suffix as a binary factor and a decimal exponent.
 fn of_suffix(suffix: &str) -> Option<(u128, i32)> {
     let of_ten = |exponent| Some((1, exponent));
     let of_two = |exponent| Some((1_u128 << exponent, 0));

@@ -1,11 +1,13 @@
-//! Times as Go and Kubernetes write them: RFC 3339, in UTC, with as many digits of the second as there are.
+//! Parses and formats RFC 3339 timestamps. Output matches Go and Kubernetes: UTC, without trailing zeros in the
+//! fraction.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
-/// Last second of the year 9999, where the format ends.
+/// The last second of the year 9999, which is the latest time that the format can represent.
 const LAST_UNIX_S: u64 = 253_402_300_799;
 
-/// Reads a time in any zone, as nanoseconds since 1970; `None` if it is invalid or before 1970.
+/// Parses a timestamp with any UTC offset into nanoseconds since the Unix epoch. Returns `None` if it is invalid or
+/// before 1970.
 // `replay` parses timestamps in bulk. Inlining compiles this function at the `opt-level` of that plugin.
 #[inline]
 pub fn unix_ns(text: &str) -> Option<u64> {
@@ -30,7 +32,7 @@ pub fn unix_ns(text: &str) -> Option<u64> {
     u64::try_from(ns).ok()
 }
 
-/// A time to the nanosecond, as Go's `time.RFC3339Nano` writes it. Later times become the end of the year 9999.
+/// Formats a timestamp like Go's `time.RFC3339Nano`. Times after the year 9999 are clamped to its last second.
 pub fn text(unix_ns: u128) -> String {
     let (text, fraction) = (
         to_the_second(unix_ns / 1_000_000_000),
@@ -44,7 +46,7 @@ pub fn text(unix_ns: u128) -> String {
     format!("{seconds}.{}Z", fraction.trim_end_matches('0'))
 }
 
-/// A time to the second.
+/// Formats a timestamp with a precision of one second.
 pub fn to_the_second(unix_s: u128) -> String {
     let unix_s = u64::try_from(unix_s).unwrap_or(u64::MAX).min(LAST_UNIX_S);
     let moment: SystemTime = UNIX_EPOCH + Duration::from_secs(unix_s);

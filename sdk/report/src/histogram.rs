@@ -1,4 +1,4 @@
-//! Distributions of times.
+//! Latency histograms.
 
 use std::fmt;
 
@@ -7,29 +7,28 @@ use serde::{
     de::{Error, MapAccess, Visitor},
 };
 
-/// A distribution of times. If `count` is 0, all other fields are 0 or empty.
+/// A latency distribution. If `count` is 0, all other fields are 0 or empty.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-// Reports from before the first release leave out the other fields if `count` is 0. The schema says what is written now.
+// Reports from before the first release omit the other fields if `count` is 0. The schema describes the current output.
 #[serde(default)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema), schemars(!default))]
 pub struct Histogram {
-    /// Number of values that were recorded.
+    /// Number of recorded values.
     pub count: u64,
-    /// Smallest value, in nanoseconds.
+    /// Minimum value, in nanoseconds.
     pub min_ns: u64,
-    /// Largest value, in nanoseconds.
+    /// Maximum value, in nanoseconds.
     pub max_ns: u64,
     /// Arithmetic mean, in nanoseconds.
     pub mean_ns: f64,
     /// Standard deviation, in nanoseconds.
     pub stddev_ns: f64,
-    /// Percentiles in nanoseconds, by name and in ascending order: `p0`, `p50`, `p75`, `p90`, `p95`, `p99`, `p99.9`,
-    /// `p99.99` and `p100`. Each is the smallest recorded value such that at least this percentage of all values is not
-    /// larger, within the histogram's precision.
+    /// Percentiles in nanoseconds, in ascending order: `p0`, `p50`, `p75`, `p90`, `p95`, `p99`, `p99.9`, `p99.99` and
+    /// `p100`. Each is the smallest recorded value that is greater than or equal to that percentage of all values,
+    /// within the histogram's precision.
     pub percentiles_ns: Quantiles,
-    /// The complete histogram in HdrHistogram's V2 encoding, compressed with deflate, as base64. Such histograms can be
-    /// added up without losing anything. Left out if `count` is 0, or if another histogram in the document has the same
-    /// values.
+    /// The complete histogram in HdrHistogram's V2 encoding, deflate-compressed and base64-encoded. Such histograms can
+    /// be merged without loss. Omitted if `count` is 0, or if another histogram in the report has the same values.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     #[cfg_attr(
         feature = "schema",
@@ -39,8 +38,9 @@ pub struct Histogram {
 }
 
 impl Histogram {
-    /// The value at a quantile, in nanoseconds; `None` if the report does not have this quantile. It has 0, .5, .75,
-    /// .9, .95, .99, .999, .9999 and 1.
+    /// Returns the value at quantile `q` in nanoseconds, or `None` if the report lacks that quantile.
+    ///
+    /// Reports contain the quantiles 0, 0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 0.9999 and 1.
     #[must_use]
     pub fn quantile_ns(&self, q: f64) -> Option<u64> {
         let found = self.percentiles_ns.0.iter();
@@ -49,21 +49,21 @@ impl Histogram {
     }
 }
 
-/// Quantiles in ascending order. In JSON they are an object, in which the key for 0.999 is `p99.9`.
+/// Quantiles in ascending order. They serialise as a JSON object in which, for example, 0.999 has the key `p99.9`.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Quantiles(pub Vec<Quantile>);
 
 /// A quantile and its value.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Quantile {
-    /// Share of all values, from 0 to 1.
+    /// The quantile, from 0 to 1.
     pub q: f64,
-    /// Smallest recorded value such that at least the share `q` of all values is not larger, in nanoseconds.
+    /// The smallest recorded value that is greater than or equal to the fraction `q` of all values, in nanoseconds.
     pub value_ns: u64,
 }
 
 impl Quantiles {
-    /// Makes quantiles from pairs of share and value, which must be ascending.
+    /// Creates quantiles from `(q, value_ns)` pairs, which must be in ascending order.
     #[must_use]
     pub fn new(pairs: &[(f64, u64)]) -> Self {
         let pairs = pairs.iter();
@@ -76,7 +76,8 @@ impl Quantiles {
 }
 
 impl Quantile {
-    /// Four decimals are more than any histogram holds, and rounding hides 99.99000000000001.
+    /// Returns the percentile name, such as `p99.9`. Four decimals exceed the precision of any histogram, and rounding
+    /// avoids names such as `p99.99000000000001`.
     fn name(self) -> String {
         let text = format!("{:.4}", self.q * 100.0);
         format!("p{}", text.trim_end_matches('0').trim_end_matches('.'))
@@ -102,7 +103,7 @@ impl<'de> Deserialize<'de> for Quantiles {
             fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Quantiles, A::Error> {
                 let mut quantiles = Vec::new();
                 while let Some((name, value_ns)) = map.next_entry::<String, u64>()? {
-                    // Dividing 99.9 by 100 does not give exactly 0.999, but reading 99.9e-2 does.
+                    // Dividing 99.9 by 100 does not give exactly 0.999, but parsing 99.9e-2 does.
                     let q = name.strip_prefix('p');
                     let q = q.and_then(|percent| format!("{percent}e-2").parse().ok());
                     let q =

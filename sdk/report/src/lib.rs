@@ -1,12 +1,17 @@
-//! The report of kperf-host: what a run measured.
+//! The data model of a kperf-host report, which contains the measurements of one run.
 //!
-//! Exporters get these types, and the `json` exporter writes them as JSON. The schema of that JSON,
-//! `report-v1.schema.json`, is generated from these types. Names are snake_case and end in their unit: `_ns` is
-//! nanoseconds, `_bytes` is bytes, `_unix_us` is microseconds since 1970-01-01T00:00:00Z.
+//! Exporters receive these types, and the `json` exporter serialises them. The JSON Schema `report-v1.schema.json` is
+//! generated from them.
 //!
-//! The document only grows. Readers must ignore fields that they do not know, so that fields can be added at any time;
-//! such a field needs `#[serde(default)]`, because older documents lack it. Changing or removing a field makes a new
-//! version.
+//! # Units
+//!
+//! Field names are snake_case and end in their unit: `_ns` is nanoseconds, `_bytes` is bytes, and `_unix_us` is
+//! microseconds since 1970-01-01T00:00:00Z.
+//!
+//! # Compatibility
+//!
+//! Fields may be added at any time, so readers must ignore unknown fields. A new field needs `#[serde(default)]`,
+//! because older reports lack it. Changing or removing a field requires a new version of the format.
 
 mod histogram;
 mod run;
@@ -22,13 +27,13 @@ pub use run::{
 use serde::{Deserialize, Serialize};
 pub use status::{EndState, LoadGeneratorStatus, Outcome, Severity};
 
-/// Texts by name, sorted by name.
+/// A map from names to string values, sorted by name.
 pub type Labels = BTreeMap<String, String>;
 
-/// Counts by name, sorted by name.
+/// A map from names to counts, sorted by name.
 pub type Counts = BTreeMap<String, u64>;
 
-/// Makes labels from pairs. If a name is repeated, its last value counts.
+/// Collects key-value pairs into [`Labels`]. If a name is repeated, the last value wins.
 pub fn labels<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = (K, V)>) -> Labels {
     let pairs = pairs.into_iter();
     pairs
@@ -36,37 +41,37 @@ pub fn labels<K: Into<String>, V: Into<String>>(pairs: impl IntoIterator<Item = 
         .collect()
 }
 
-/// Makes counts from pairs. If a name is repeated, its last value counts.
+/// Collects key-value pairs into [`Counts`]. If a name is repeated, the last value wins.
 pub fn counts<K: Into<String>>(pairs: impl IntoIterator<Item = (K, u64)>) -> Counts {
     let pairs = pairs.into_iter();
     pairs.map(|(name, count)| (name.into(), count)).collect()
 }
 
-/// A phase: one stage of the run.
+/// One stage of a run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Phase {
     /// Name of the phase.
     pub name: String,
-    /// When the phase began, in microseconds since the Unix epoch.
+    /// Start of the phase, in microseconds since the Unix epoch.
     pub start_unix_us: u64,
-    /// For how long requests were handed out, in nanoseconds. Waiting for the last answers is not included.
+    /// Duration of the sending period, in nanoseconds. Excludes the wait for the last responses.
     pub length_ns: u64,
     /// How the phase ended: `completed`, `interrupted` or `failed`.
     pub ended: String,
-    /// Settings of the phase, by name: `rate`, `total`, `duration_ns`, `conns`, `clients`, `shards`, `content_type`, …
-    /// Every value is text, as it was given.
+    /// Settings of the phase, such as `rate`, `total`, `duration_ns`, `conns`, `clients`, `shards` and `content_type`.
+    /// Every value is a string, as configured.
     pub settings: Labels,
-    /// Counts of the phase: `intended`, `sent`, `late`, `dropped`, `redials`, `goaways`, …
+    /// Counters of the phase, such as `intended`, `sent`, `late`, `dropped`, `redials` and `goaways`.
     pub counters: Counts,
-    /// Numbers of the phase that are neither latencies nor counts: `achieved_rate`, `cpu_per_request`, `send_lag_p99`,
-    /// …
+    /// Metrics of the phase other than latency histograms and counters, such as `achieved_rate`, `cpu_per_request` and
+    /// `send_lag_p99`.
     pub metrics: Vec<Metric>,
-    /// All requests of the phase together.
+    /// Aggregate of all requests of the phase.
     pub overall: Series,
-    /// The phase's requests by kind, in the order of the templates.
+    /// Measurements per kind of request, in the order of the templates.
     pub series: Vec<Series>,
-    /// Raw data: every exchange, if the user asked for them. Exporters read them in pages.
+    /// Raw samples of every request, if the user enabled them. Exporters read them in pages.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub raw: Option<Exchanges>,
 }
@@ -75,82 +80,83 @@ pub struct Phase {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Series {
-    /// Name of the kind, as in the generator's template: for example `LIST /api/v1/pods?limit=500&timeout=1m0s`.
+    /// Name of the series, from the generator's template. For example, `LIST /api/v1/pods?limit=500&timeout=1m0s`.
     pub name: String,
-    /// Labels of the series; left out when there are none.
+    /// Labels of the series. Omitted if empty.
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
     /// Number of requests sent. A request that is retried counts once.
     pub sent: u64,
-    /// Number of requests that succeeded: the status was 2xx, and the body was read to its end.
+    /// Number of successful requests: the status was 2xx, and the whole body was received.
     pub succeeded: u64,
-    /// Number of requests that failed. `errors` has them by class.
+    /// Number of failed requests. `errors` breaks them down by class.
     pub failed: u64,
-    /// Bytes of response bodies as received. Their size after decompression is `uncompressed_bytes` in `counters`.
+    /// Bytes of response bodies received, before decompression. The decompressed size is `uncompressed_bytes` in
+    /// `counters`.
     pub received_bytes: u64,
     /// Number of failures by class, for example `http/429` or `connection/connection refused`.
     pub errors: Counts,
-    /// Other counts: `late`, `retries`, `watch_events`, `uncompressed_bytes`, …
+    /// Other counters, such as `late`, `retries`, `watch_events` and `uncompressed_bytes`.
     pub counters: Counts,
-    /// Time from the moment when a request was due to the last byte of its answer. This is the number to report. It
-    /// covers successes, and timeouts with at least their deadline.
+    /// Latency from the scheduled send time to the last byte of the response. This is the primary latency metric. It
+    /// covers successful requests, and timeouts with a value of at least their deadline.
     pub response_time: Histogram,
-    /// Time from the moment when a request was sent to the last byte of its answer: the part that the server alone
-    /// took.
+    /// Latency from the actual send time to the last byte of the response. It excludes any wait before the request was
+    /// sent.
     pub service_time: Histogram,
 }
 
-/// Measurements of one interval of a phase. Series without any request are left out.
+/// Measurements of one interval of a phase. Series without requests are omitted.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Interval {
     /// Name of the phase.
     pub phase: String,
-    /// Number of the interval, counted from 0 over the whole run.
+    /// Zero-based index of the interval within the whole run.
     pub index: u32,
-    /// When the interval began, in microseconds since the Unix epoch.
+    /// Start of the interval, in microseconds since the Unix epoch.
     pub start_unix_us: u64,
-    /// Measured length of the interval, in nanoseconds.
+    /// Measured duration of the interval, in nanoseconds.
     pub length_ns: u64,
-    /// Counts of the phase within the interval.
+    /// Counters of the phase for this interval.
     pub counters: Counts,
-    /// The interval's requests by kind.
+    /// Measurements per kind of request for this interval.
     pub series: Vec<Series>,
 }
 
-/// All exchanges of a phase, or one page of them. The columns have equal lengths, and the order in which the exchanges
-/// ended.
+/// Raw samples of a phase, or one page of them, in columns. An exchange is a request and its response. All columns have
+/// one entry per exchange, in order of completion.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Exchanges {
     /// For each exchange, the index of its series in the phase's `series`.
     pub series: Vec<u32>,
-    /// When each request was due, in microseconds since the Unix epoch.
+    /// Scheduled send time of each request, in microseconds since the Unix epoch.
     pub intended_unix_us: Vec<u64>,
-    /// Time from when each request was due to its end, in nanoseconds.
+    /// Latency of each request from its scheduled send time, in nanoseconds.
     pub response_ns: Vec<u64>,
-    /// Time from when each request was sent to its end, in nanoseconds.
+    /// Latency of each request from its actual send time, in nanoseconds.
     pub service_ns: Vec<u64>,
-    /// For each exchange, 0 if it succeeded, else 1 + the index of its failure in `failures`.
+    /// For each exchange, 0 if it succeeded, otherwise 1 + the index of its failure in `failures`.
     pub failure: Vec<u32>,
-    /// The different failures, to which `failure` refers.
+    /// The distinct failures that `failure` refers to.
     pub failures: Vec<FailedExchange>,
 }
 
-/// A kind of failure.
+/// A distinct way in which requests failed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct FailedExchange {
     /// Class of the failure: `http`, `http2-protocol`, `connection`, `content-type`, `content-encoding` or `unknown`.
     pub class: String,
-    /// HTTP status; 0 if there was none.
+    /// HTTP status code, or 0 if none was received.
     pub status: u32,
-    /// Text of the error; empty for `http`.
+    /// Error message. Empty for the class `http`.
     pub message: String,
 }
 
 impl Series {
-    /// Value of a counter by name; 0 if there is none.
+    /// Returns the value of a counter, or 0 if it is absent.
     #[must_use]
     pub fn counter(&self, name: &str) -> u64 {
         self.counters.get(name).copied().unwrap_or(0)
@@ -158,37 +164,37 @@ impl Series {
 }
 
 impl Phase {
-    /// How the phase ended; `None` if `ended` has an unknown value.
+    /// Returns how the phase ended, or `None` if `ended` has an unknown value.
     #[must_use]
     pub fn end_state(&self) -> Option<EndState> {
         EndState::parse(&self.ended)
     }
 
-    /// True if the phase ended as planned.
+    /// Returns `true` if the phase ended as planned.
     #[must_use]
     pub fn is_completed(&self) -> bool {
         self.end_state() == Some(EndState::Completed)
     }
 
-    /// Value of a counter by name; 0 if there is none.
+    /// Returns the value of a counter, or 0 if it is absent.
     #[must_use]
     pub fn counter(&self, name: &str) -> u64 {
         self.counters.get(name).copied().unwrap_or(0)
     }
 
-    /// Value of a setting by name, for example `total`.
+    /// Returns the value of a setting, such as `total`.
     #[must_use]
     pub fn setting(&self, name: &str) -> Option<&str> {
         self.settings.get(name).map(String::as_str)
     }
 
-    /// True if the phase is a bulk of changes by a benchmark, false if it is a load.
+    /// Returns `true` if the phase is a benchmark's bulk operation rather than a load.
     #[must_use]
     pub fn is_bulk(&self) -> bool {
         self.setting("kind") == Some("bulk")
     }
 
-    /// A metric by name, for example `achieved_rate`.
+    /// Returns the value of a metric, such as `achieved_rate`.
     #[must_use]
     pub fn metric(&self, name: &str) -> Option<f64> {
         run::value(&self.metrics, name)

@@ -1,4 +1,4 @@
-//! The report as a whole, and the parts that a run has only once.
+//! The top-level [`Report`] and its run-level types.
 
 use serde::{Deserialize, Deserializer, Serialize};
 
@@ -6,109 +6,110 @@ use crate::{
     EndState, Histogram, Interval, Labels, LoadGeneratorStatus, Outcome, Phase, Series, Severity,
 };
 
-/// Name and version of the format; [`Report::schema`] has it.
+/// The name and version of the report format, which is the value of [`Report::schema`].
 pub const SCHEMA: &str = "kperf-host/report/v1";
 
-/// Key in [`Report::environment`] that is present, with the value `true`, if the target was the simulator.
+/// The key in [`Report::environment`] that is set to `true` if the target was the simulator.
 pub const SIMULATOR_KEY: &str = "simulator";
 
-/// Everything that one run measured. The names in `labels`, `settings`, `environment`, `counters`, `errors` and of
-/// metrics are not a fixed set: a later host may add some.
+/// The measurements and the result of one run. The keys of `labels`, `settings`, `environment`, `counters` and
+/// `errors`, and the names of metrics, are open sets: later versions of the host may add more.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Report {
     /// Format and version of this document: always `kperf-host/report/v1`.
     #[cfg_attr(feature = "schema", schemars(extend("const" = SCHEMA)))]
     pub schema: String,
-    /// Unique name of the run.
+    /// Unique identifier of the run.
     pub run_id: String,
-    /// Version of the host that made the measurements.
+    /// Version of the host that produced the report.
     pub host_version: String,
-    /// Name that the user gave to the run; may be empty.
+    /// User-provided description of the run. May be empty.
     pub description: String,
-    /// Labels that the user gave to the run.
+    /// User-provided labels of the run.
     pub labels: Labels,
-    /// When the run began, as RFC 3339 in UTC, with up to microseconds.
+    /// Start of the run, as an RFC 3339 timestamp in UTC with up to microsecond precision.
     #[cfg_attr(feature = "schema", schemars(extend("format" = "date-time")))]
     pub start: String,
-    /// When the run began, in microseconds since the Unix epoch.
+    /// Start of the run, in microseconds since the Unix epoch.
     pub start_unix_us: u64,
-    /// How long the run took, in nanoseconds.
+    /// Duration of the run, in nanoseconds.
     pub length_ns: u64,
     /// How the run ended: `completed`, `interrupted` or `failed`.
     pub ended: String,
-    /// Whether the load generator's own measurements can be trusted: `certified`, `suspect` or `invalid`. The reasons
-    /// are in `findings`.
+    /// Result of the load generator's self-check: `certified` (ok), `suspect` (degraded) or `invalid` (saturated). The
+    /// reasons are in `findings`.
     pub verdict: String,
-    /// The result of the run, which decides the exit code, and which exporters show. Documents of the first release lack
-    /// it.
+    /// Overall result of the run, which determines the exit code and which exporters display. Absent in reports from
+    /// the first release.
     #[serde(default, skip_serializing_if = "Answer::is_empty")]
     pub answer: Answer,
-    /// Texts that a person should read: reasons for the verdict, errors of plugins, warnings.
+    /// Messages for the user, such as the reasons for `verdict`, plugin errors and warnings.
     pub findings: Vec<Finding>,
     /// The server under test: scheme, host and port, and the path prefix if there is one.
     pub server: String,
-    /// Facts about the machine and the server under test.
+    /// Information about the load generator's machine and the server under test.
     pub environment: Labels,
-    /// The plugins that took part in the run.
+    /// The plugins that were used in the run.
     pub plugins: Vec<Plugin>,
-    /// Numbers about the whole run that are neither latencies nor counts.
+    /// Run-level metrics other than latency histograms and counters.
     pub metrics: Vec<Metric>,
-    /// How long things other than requests took, for example the start of pods.
+    /// Latency distributions of operations other than requests, such as pod startup.
     pub distributions: Vec<Distribution>,
-    /// Objects that were followed, in one table for each tracker.
+    /// Tracked objects, in one table per tracker.
     pub objects: Vec<ObjectTable>,
-    /// Documents in the formats of other tools, for exporters that write such files; left out when there are none.
+    /// Documents in the formats of other tools, for exporters that write such files. Omitted if empty.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub documents: Vec<Document>,
-    /// Limits that were set, and whether they were kept.
+    /// The thresholds of the run, and whether each passed.
     pub thresholds: Vec<Threshold>,
-    /// All requests of all phases together.
+    /// Aggregate of all requests of all phases.
     pub overall: Series,
-    /// The requests of all phases, by kind.
+    /// Measurements per kind of request, aggregated over all phases.
     pub series: Vec<Series>,
-    /// The stages of the run in order, each with its own settings.
+    /// The phases of the run in order, each with its own settings.
     pub phases: Vec<Phase>,
-    /// Measurements of each interval, in order; left out when there are none. In a long run, neighbouring intervals are
-    /// joined into longer ones.
+    /// Measurements of each interval, in order. Omitted if empty. In a long run, adjacent intervals are merged into
+    /// longer ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub intervals: Vec<Interval>,
 }
 
-/// A number that is neither a latency nor a count.
+/// A named value with a unit, other than a latency histogram or a counter.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Metric {
     /// Name of the metric. Several metrics may have the same name and differ in `labels`.
     pub name: String,
-    /// The number, in `unit`; null when it is not finite.
+    /// The value, in `unit`. Null if it is not finite.
     #[serde(deserialize_with = "nan_if_null")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<f64>"))]
     pub value: f64,
-    /// Base unit: `seconds`, `bytes`, `ratio`, `requests-per-second`, …
+    /// Base unit, such as `seconds`, `bytes`, `ratio` or `requests-per-second`.
     pub unit: String,
-    /// Labels of the metric; left out when there are none.
+    /// Labels of the metric. Omitted if empty.
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
 }
 
-/// How long something took, measured for many objects.
+/// A latency distribution that was measured across many objects.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Distribution {
-    /// What was timed, for example `pod_startup`. Several distributions may have the same name and differ in `labels`.
+    /// Name of the measurement, for example `pod_startup`. Several distributions may have the same name and differ in
+    /// `labels`.
     pub name: String,
-    /// Labels of the distribution; left out when there are none.
+    /// Labels of the distribution. Omitted if empty.
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
-    /// The times. Their percentiles are exact: nearest rank over all values.
+    /// The latencies. Their percentiles are exact: nearest rank over all values.
     pub times: Histogram,
-    /// Number of objects without a time, because they never got that far, or the moment was not seen.
+    /// Number of objects without a sample, because they never reached the milestone or its timestamp was not observed.
     pub missing: u64,
 }
 
-/// The objects that a tracker followed. Each column has one entry for each object, in the order in which the objects
-/// were first seen.
+/// The objects that a tracker observed. Each column has one entry per object, in the order in which the objects were
+/// first observed.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct ObjectTable {
@@ -122,21 +123,21 @@ pub struct ObjectTable {
     pub namespaces: Vec<String>,
     /// Names of the objects.
     pub names: Vec<String>,
-    /// When the objects reached each milestone.
+    /// The timestamps at which the objects reached each milestone.
     pub milestones: Vec<Milestone>,
 }
 
-/// When the objects of a table reached one milestone.
+/// The timestamps at which the objects of a table reached one milestone.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Milestone {
     /// Name of the milestone.
     pub name: String,
-    /// When the host learned that each object had reached the milestone, in nanoseconds from the start of the run; 0 =
-    /// never.
+    /// When the host observed that each object had reached the milestone, in nanoseconds since the start of the run. 0
+    /// means never.
     pub received_ns: Vec<u64>,
-    /// When each object reached the milestone according to its own fields, in microseconds since the Unix epoch; 0 =
-    /// unknown.
+    /// When each object reached the milestone according to its own fields, in microseconds since the Unix epoch. 0
+    /// means unknown.
     pub api_unix_us: Vec<u64>,
 }
 
@@ -146,69 +147,70 @@ pub struct Milestone {
 pub struct Document {
     /// Name of the document in that tool, for example `SchedulingThroughput`.
     pub name: String,
-    /// Labels of the document; left out when there are none.
+    /// Labels of the document. Omitted if empty.
     #[serde(default, skip_serializing_if = "Labels::is_empty")]
     pub labels: Labels,
-    /// The document itself.
+    /// Content of the document.
     pub text: String,
 }
 
-/// A limit that was set, and whether it was kept.
+/// A pass/fail criterion and the result of its evaluation.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Threshold {
-    /// The limit as the user wrote it: `pod_startup p99 <= 5s`.
+    /// The threshold as the user wrote it, for example `pod_startup p99 <= 5s`.
     pub expression: String,
-    /// The measured value, in `unit`; null if nothing was measured.
+    /// The measured value, in `unit`. Null if the metric has no samples.
     pub measured: Option<f64>,
-    /// The limit, in `unit`; null when it is not finite.
+    /// The bound of the threshold, in `unit`. Null if it is not finite.
     #[serde(deserialize_with = "nan_if_null")]
     #[cfg_attr(feature = "schema", schemars(with = "Option<f64>"))]
     pub limit: f64,
-    /// Base unit: `seconds`, `ratio`, …
+    /// Base unit, such as `seconds` or `ratio`.
     pub unit: String,
-    /// True if the limit was kept.
+    /// Whether the threshold passed.
     pub passed: bool,
-    /// Why the limit was not kept, if `measured` alone does not show it; empty otherwise.
+    /// Why the threshold did not pass, if `measured` alone does not explain it. Otherwise empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
 }
 
-/// The result of a run.
+/// The overall result of a run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Answer {
-    /// `passed` or `missed` if there was a limit, or if a benchmark gave a verdict; `no-answer` if there is too little
-    /// evidence for either; `measured` if there was nothing to judge. Otherwise it says what went wrong: `interrupted`,
-    /// `failed`, `unreachable`, `incomplete` or `left-behind`. A later host may add some.
+    /// `passed` or `missed` (failed) if the run had thresholds or a benchmark result; `no-answer` (inconclusive) if
+    /// there is not enough data for either; `measured` (completed) if there was nothing to evaluate. The other values
+    /// name an error: `interrupted`, `failed`, `unreachable`, `incomplete` or `left-behind` (leftover objects). Later
+    /// versions of the host may add values.
     pub outcome: String,
-    /// The result in a sentence; may be empty.
+    /// A one-sentence summary of the result. May be empty.
     pub message: String,
 }
 
-/// A text that a person should read.
+/// A message for the user, with a severity and a code.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Finding {
     /// Severity: `info`, `warning` or `error`.
     pub severity: String,
-    /// Code for this kind of finding, for example `self-check/shard-cpu`.
+    /// Code that identifies the kind of finding, for example `self-check/shard-cpu`.
     pub code: String,
-    /// What was found, and what to do next.
+    /// Description of the finding, and of what to do about it.
     pub message: String,
 }
 
-/// A plugin that took part in the run.
+/// A plugin that was used in the run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schema", derive(schemars::JsonSchema))]
 pub struct Plugin {
     /// Name of the plugin.
     pub name: String,
-    /// Version of the plugin, as in semantic versioning.
+    /// Semantic version of the plugin.
     pub version: String,
     /// SHA-256 of the component, as lower-case hexadecimal.
     pub sha256: String,
-    /// The world in which the plugin was used, for example `generator`.
+    /// The WIT world in which the plugin was used, for example `generator`.
     pub world: String,
 }
 
@@ -222,13 +224,13 @@ impl Answer {
         }
     }
 
-    /// The outcome; `None` if `outcome` is empty or has an unknown value.
+    /// Returns the outcome, or `None` if `outcome` is empty or has an unknown value.
     #[must_use]
     pub fn outcome(&self) -> Option<Outcome> {
         Outcome::parse(&self.outcome)
     }
 
-    /// True if the run was not judged yet.
+    /// Returns `true` if the run has no result yet.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.outcome.is_empty()
@@ -236,7 +238,8 @@ impl Answer {
 }
 
 impl Finding {
-    /// Makes a finding.
+    /// Creates a finding. `severity` is `info`, `warning` or `error`; [`Finding::with_severity`] takes a [`Severity`]
+    /// instead.
     #[must_use]
     pub fn new(severity: &str, code: &str, message: impl Into<String>) -> Self {
         Self {
@@ -270,13 +273,13 @@ impl Finding {
         Self::with_severity(Severity::Error, code, message)
     }
 
-    /// The severity; `None` if `severity` has an unknown value.
+    /// Returns the severity, or `None` if `severity` has an unknown value.
     #[must_use]
     pub fn severity(&self) -> Option<Severity> {
         Severity::parse(&self.severity)
     }
 
-    /// True if the severity is [`Severity::Error`].
+    /// Returns `true` if the severity is [`Severity::Error`].
     #[must_use]
     pub fn is_error(&self) -> bool {
         self.severity() == Some(Severity::Error)
@@ -284,7 +287,7 @@ impl Finding {
 }
 
 impl Metric {
-    /// Makes a metric without labels.
+    /// Creates a metric without labels.
     #[must_use]
     pub fn new(name: &str, value: f64, unit: &str) -> Self {
         Self {
@@ -295,7 +298,7 @@ impl Metric {
         }
     }
 
-    /// Value of a label by name, for example `instance`.
+    /// Returns the value of a label, such as `instance`.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.get(name).map(String::as_str)
@@ -303,7 +306,7 @@ impl Metric {
 }
 
 impl Distribution {
-    /// Value of a label by name, for example `measurement`.
+    /// Returns the value of a label, such as `measurement`.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.get(name).map(String::as_str)
@@ -311,32 +314,32 @@ impl Distribution {
 }
 
 impl Report {
-    /// How the run ended; `None` if `ended` has an unknown value.
+    /// Returns how the run ended, or `None` if `ended` has an unknown value.
     #[must_use]
     pub fn end_state(&self) -> Option<EndState> {
         EndState::parse(&self.ended)
     }
 
-    /// True if the run ended as planned.
+    /// Returns `true` if the run ended as planned.
     #[must_use]
     pub fn is_completed(&self) -> bool {
         self.end_state() == Some(EndState::Completed)
     }
 
-    /// The result of the load generator's self-check; `None` if `verdict` has an unknown value.
+    /// Returns the result of the load generator's self-check, or `None` if `verdict` has an unknown value.
     #[must_use]
     pub fn load_generator_status(&self) -> Option<LoadGeneratorStatus> {
         LoadGeneratorStatus::parse(&self.verdict)
     }
 
-    /// Value of one of the user's labels by name.
+    /// Returns the value of a user-provided label.
     #[must_use]
     pub fn label(&self, name: &str) -> Option<&str> {
         self.labels.get(name).map(String::as_str)
     }
 
-    /// True if the server under test was kperf-host's simulator, in the measuring process or in one of its own. Then no
-    /// number is that of a real server.
+    /// Returns `true` if the server under test was kperf-host's simulator, either in-process or standalone. The
+    /// measurements are then not representative of a real cluster.
     #[must_use]
     pub fn is_simulated(&self) -> bool {
         if self.environment.contains_key(SIMULATOR_KEY) {
@@ -348,8 +351,8 @@ impl Report {
         names.iter().any(|name| target.contains(name))
     }
 
-    /// True if the load has no errors except requests that the server's slowness kept from being sent or from succeeding. Response
-    /// times are then too short, but the load generator was not the limit.
+    /// Returns `true` if the self-check failed only because the server was too slow for requests to be sent or to
+    /// succeed. The reported latencies are then too low, but the load generator was not the bottleneck.
     #[must_use]
     pub fn is_server_behind(&self) -> bool {
         let errors = self.findings.iter().filter(|one| one.is_error());
@@ -362,15 +365,16 @@ impl Report {
         !codes.is_empty() && codes.iter().all(is_of_server)
     }
 
-    /// A metric of the whole run by name, for example `achieved_rate`. If several have this name, the first one.
+    /// Returns the value of a run-level metric, such as `achieved_rate`. If several metrics have this name, returns the
+    /// first.
     #[must_use]
     pub fn metric(&self, name: &str) -> Option<f64> {
         value(&self.metrics, name)
     }
 }
 
-/// True if a larger value in this unit is better, as for rates and bandwidths. For times, counts and ratios, a smaller
-/// one is.
+/// Returns `true` if higher values in this unit are better, as for rates and bandwidths. For latencies, counts and
+/// ratios, lower values are better.
 #[must_use]
 pub fn more_is_better(unit: &str) -> bool {
     !matches!(unit, "seconds" | "count" | "ratio" | "percent")
@@ -381,7 +385,7 @@ pub(crate) fn value(metrics: &[Metric], name: &str) -> Option<f64> {
     Some(metric.value)
 }
 
-/// Writes infinity and NaN as null, because JSON has neither.
+/// Deserialises null as NaN. JSON cannot represent infinity or NaN, so both are serialised as null.
 fn nan_if_null<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
     Ok(Option::deserialize(deserializer)?.unwrap_or(f64::NAN))
 }

@@ -1,6 +1,7 @@
 //! Adds findings to the report: `findings::warning("few-pods", "10 pods are too few for a p99")`.
 //!
-//! These functions are typed forms of [`run::report_finding`]. The code identifies the kind of finding for programs.
+//! These functions are typed forms of [`run::report_finding`]. The code is a machine-readable identifier for the kind
+//! of finding.
 
 use super::run;
 use crate::report::Severity;

@@ -7,39 +7,41 @@ use serde_json::Value;
 use super::TemplateId;
 use crate::bindings::kperf::workload::requests as wit;
 
-/// The outcomes of several requests, in the order in which they ended.
+/// The outcomes of several requests, in order of completion.
 #[derive(Debug)]
 pub struct Outcomes(wit::Outcomes);
 
 /// The outcome of one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Outcome<'a> {
-    /// The number that the request was given with [`Request::tag`](crate::batch::Request::tag).
+    /// The value that was set with [`Request::tag`](crate::batch::Request::tag).
     pub tag: u64,
     /// The request's template.
     pub template: TemplateId,
-    /// HTTP status; `None` when no answer was received.
+    /// The HTTP status code, or `None` if no response was received.
     pub status: Option<u32>,
-    /// Class of the failure; `None` for a success. `http` is a status outside 2xx. `timeout` means that there was no
-    /// answer before the deadline, so that the server may have done the request or not. Others are `connection`,
-    /// `http2-protocol` and `unknown`.
+    /// The error class, or `None` if the request succeeded.
+    ///
+    /// `http` means a status outside 2xx. `timeout` means that no response arrived before the deadline, so the server
+    /// may or may not have processed the request. The other classes are `connection`, `http2-protocol` and `unknown`.
     pub failure: Option<&'a str>,
-    /// Time from the actual send to the last byte of the answer.
+    /// The latency from the actual send time to the last byte of the response.
     pub service: Duration,
-    /// Size of the answer's body, in bytes.
+    /// The size of the response body, in bytes.
     pub size: u64,
-    /// What the template [captures](super::Template::capture), as a JSON array with one element for each capture, null if
-    /// the answer did not have it; empty if nothing was captured. [`Outcome::value`] reads it.
+    /// The values that the template [captures](super::Template::capture), as a JSON array with one element per capture.
+    /// An element is null if the response lacked the field. Empty if nothing was captured. Use [`Outcome::value`] to
+    /// read an element.
     pub captured: &'a [u8],
 }
 
 impl Outcome<'_> {
-    /// True if the request succeeded, and its answer was complete.
+    /// Returns `true` if the request succeeded and its response was complete.
     pub fn is_success(&self) -> bool {
         self.failure.is_none()
     }
 
-    /// The value of the template's capture with this number, from 0; null if the answer did not have it.
+    /// Returns the value of the template's capture at the zero-based `index`, or null if the response lacked the field.
     pub fn value(&self, number: usize) -> Value {
         let mut values: Vec<Value> = serde_json::from_slice(self.captured).unwrap_or_default();
         values.get_mut(number).map(Value::take).unwrap_or_default()
@@ -51,20 +53,20 @@ impl Outcomes {
         Self(columns)
     }
 
-    /// Number of outcomes.
+    /// Returns the number of outcomes.
     pub fn len(&self) -> usize {
         self.0.count as usize
     }
 
-    /// True if there are no outcomes.
+    /// Returns `true` if there are no outcomes.
     pub fn is_empty(&self) -> bool {
         self.0.count == 0
     }
 
-    /// The outcomes, one after another.
+    /// Returns an iterator over the outcomes, in order of completion.
     pub fn iter(&self) -> impl Iterator<Item = Outcome<'_>> {
-        // A column is empty if its value is zero for every request. If a column were too short, which no host sends,
-        // the missing values would be zero, too.
+        // A column is empty if its value is zero for every request. No host sends a truncated column, but its missing
+        // values would also read as zero.
         let at = |column: &[u32], index: usize| column.get(index).copied().unwrap_or(0);
         let wide = |column: &[u64], index: usize| column.get(index).copied().unwrap_or(0);
         let columns = &self.0;
@@ -91,7 +93,7 @@ impl Outcomes {
     }
 }
 
-/// Takes this many bytes off the front, or as many as there are.
+/// Removes and returns up to `length` bytes from the front of `bytes`.
 fn cut<'a>(from: &mut &'a [u8], length: usize) -> &'a [u8] {
     let (part, after) = from.split_at(length.min(from.len()));
     *from = after;

@@ -1,4 +1,4 @@
-//! Templates, which describe the shapes of a generator's requests. They are declared once, at `open`.
+//! Request templates, which describe the shapes of a generator's requests. A generator declares them once, in `open`.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use crate::failure::{Failure, Label};
 /// Maximum number of templates that a generator may declare.
 const MOST: usize = 10_000;
 
-/// The templates of a generator. [`add`](Templates::add) returns the id with which requests are made.
+/// The request templates of a generator. [`add`](Templates::add) returns the ID that requests refer to.
 #[derive(Debug, Default)]
 pub struct Templates(Vec<Template>);
 
 impl Templates {
-    /// Declares a template.
+    /// Declares a template and returns its ID. A generator must declare between 1 and 10,000 templates.
     pub fn add(&mut self, template: Template) -> TemplateId {
         let index = u32::try_from(self.0.len()).unwrap_or(u32::MAX);
         self.0.push(template);
@@ -32,10 +32,10 @@ impl Templates {
 }
 
 impl Template {
-    /// A template for requests with this method, which are measured under the name `series`.
+    /// Creates a template for requests with the given method. Their measurements are reported under the name `series`.
     ///
-    /// `path` is used for requests that do not set their own. It is percent-encoded, starts at the root of the API
-    /// server, and includes the query. Keep the number of different series small by masking what varies, as in
+    /// `path` is the default for requests that do not set their own. It is percent-encoded, relative to the root of the
+    /// API server, and includes the query. Keep the cardinality of series names low by masking variable parts, as in
     /// `GET /api/v1/pods/:name`.
     pub fn new(
         series: impl Into<String>,
@@ -54,26 +54,27 @@ impl Template {
         }
     }
 
-    /// A template for `GET` requests.
+    /// Creates a template for `GET` requests.
     pub fn get(series: impl Into<String>, path: impl Into<String>) -> Self {
         Self::new(series, "GET", path)
     }
 
-    /// A template for watches that end at the bookmark after the initial events, which is a success.
+    /// Creates a template for streaming lists (WatchList). A request succeeds when it receives the bookmark that ends
+    /// the initial events.
     pub fn watch_list(series: impl Into<String>, path: impl Into<String>) -> Self {
         let mut template = Self::get(series, path);
         "watch-list".clone_into(&mut template.kind);
         template
     }
 
-    /// A template for watches that are held for a time and then cancelled, which is a success.
+    /// Creates a template for watches that stay open for `hold` and are then cancelled, which counts as a success.
     pub fn watch(series: impl Into<String>, path: impl Into<String>, hold: Duration) -> Self {
         let mut template = Self::get(series, path);
         "watch".clone_into(&mut template.kind);
         template.hint("hold-ms", hold.as_millis().to_string())
     }
 
-    /// Adds a header to all requests with this template.
+    /// Adds a header to all requests that use this template.
     #[must_use]
     pub fn header(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.headers.push(Label {
@@ -90,17 +91,18 @@ impl Template {
         self
     }
 
-    /// Captures a value from each answer, refusals included. It comes back in the [`Outcome`](super::Outcome).
+    /// Captures a value from each response, including error responses, and returns it in the
+    /// [`Outcome`](super::Outcome).
     ///
-    /// `wanted` is a JSON pointer (RFC 6901) into the body, such as `/metadata/continue`, or a header, such as
-    /// `header:retry-after`.
+    /// `selector` is a JSON pointer (RFC 6901) into the body, such as `/metadata/continue`, or a header name with a
+    /// prefix, such as `header:retry-after`.
     #[must_use]
     pub fn capture(mut self, wanted: impl Into<String>) -> Self {
         self.capture.push(wanted.into());
         self
     }
 
-    /// Adds a hint for the host, which ignores hints that it does not know.
+    /// Adds a hint for the host. The host ignores unknown hints.
     #[must_use]
     pub fn hint(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.hints.push(Label {

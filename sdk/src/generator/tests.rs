@@ -36,7 +36,7 @@ fn what_a_request_does_not_bring_is_its_templates() {
     assert_eq!(opened.next(1).unwrap_err().code, "batch-overflow");
 }
 
-/// Sends a request again half a second after its answer, if the answer had the header `x-again`.
+/// Retries a request half a second after it timed out, or after a response with the header `x-again: yes`.
 struct Again {
     get: TemplateId,
     next_ns: Option<u64>,

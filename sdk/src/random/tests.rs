@@ -37,7 +37,7 @@ fn below_is_even_and_in_range() {
     );
     assert_eq!(random.below(0), 0);
     assert_eq!(random.below(1), 0);
-    // A remainder would make each number in the lower half twice as likely as one in the upper half here.
+    // With this bound, modulo bias would make each number in the lower half twice as likely as one in the upper half.
     let bound = (u64::MAX / 3) * 2;
     let low = (0..10_000)
         .filter(|_| random.below(bound) < bound / 2)

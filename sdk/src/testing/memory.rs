@@ -1,4 +1,4 @@
-//! Destinations, files and logs in memory, which replace those of the host in tests. Each thread has its own.
+//! Thread-local, in-memory replacements for the host's destinations, data files and log.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -19,12 +19,13 @@ thread_local! {
     static MEMORY: RefCell<Memory> = RefCell::default();
 }
 
-/// Forgets files, deliveries, answers and logs.
+/// Clears this thread's files, deliveries, queued responses and logs.
 pub fn reset() {
     MEMORY.take();
 }
 
-/// What was written to a destination and finished. The name of a file in a directory is `directory/file`.
+/// Returns the contents of a destination, or `None` if no output to it was finished. A file in a directory is named
+/// `directory/file`.
 pub fn sink(name: &str) -> Option<Vec<u8>> {
     MEMORY.with_borrow(|memory| memory.files.get(name).cloned())
 }
@@ -34,7 +35,7 @@ pub fn file(name: &str, bytes: impl Into<Vec<u8>>) {
     MEMORY.with_borrow_mut(|memory| memory.data.insert(name.to_owned(), bytes.into()));
 }
 
-/// The requests that were sent to a destination, in order.
+/// Returns the requests that were sent to a destination, in order.
 pub fn deliveries(name: &str) -> Vec<Delivery> {
     MEMORY.with_borrow(|memory| {
         let of_name = memory.deliveries.iter().filter(|(to, _)| to == name);
@@ -42,7 +43,7 @@ pub fn deliveries(name: &str) -> Vec<Delivery> {
     })
 }
 
-/// Queues an answer for the next delivery. Without one, the answer is 200 with an empty body.
+/// Queues a mock response for the next delivery. If none is queued, the response is 200 with an empty body.
 pub fn answer(status: u32, body: &[u8]) {
     let receipt = Receipt {
         status,
@@ -52,7 +53,7 @@ pub fn answer(status: u32, body: &[u8]) {
     MEMORY.with_borrow_mut(|memory| memory.answers.push_back(receipt));
 }
 
-/// The messages that were logged, in order.
+/// Returns the logged messages, in order.
 pub fn logs() -> Vec<(Level, String)> {
     MEMORY.with_borrow(|memory| memory.logs.clone())
 }
@@ -66,7 +67,7 @@ pub(crate) mod host_data {
     use super::MEMORY;
     use crate::failure::Failure;
 
-    /// So small that in tests some lines begin on one page and end on the next.
+    /// Small enough that lines span page boundaries in tests.
     const PAGE_BYTES: usize = 100;
 
     pub(crate) fn read(file: &str, offset: u64) -> Result<Vec<u8>, Failure> {
@@ -81,8 +82,8 @@ pub(crate) mod host_data {
     }
 }
 
-/// Replaces the import `kperf:report/samples`, which only components have. It has no samples, because tests put them into
-/// the phases of their reports.
+/// Replaces the import `kperf:report/samples`, which only components have. It returns no samples, because tests put
+/// them directly into the phases of their reports.
 pub(crate) mod host_samples {
     use crate::bindings::kperf::report::samples::{FailedExchange, Page};
 

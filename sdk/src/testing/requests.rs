@@ -1,4 +1,4 @@
-//! Opens generators in tests, reads their requests and answers them.
+//! Opens generators in tests, decodes their requests and feeds them mock responses.
 
 use std::time::Duration;
 
@@ -10,7 +10,8 @@ use crate::generator::{
     Generator, OpenContext, ReactiveGenerator, ReplayGenerator, Source, Template, TemplateId,
 };
 
-/// A context for tests: seed 1, shard 0 of 1, a deadline of one minute, `run-id` = `test-run`. Change what matters.
+/// Returns a default context for tests: seed 1, shard 0 of 1, a deadline of one minute, and the label `run-id` =
+/// `test-run`. Override fields as needed.
 pub fn context() -> OpenContext {
     OpenContext {
         seed: 1,
@@ -24,12 +25,12 @@ pub fn context() -> OpenContext {
     }
 }
 
-/// Opens a generator with [`context`] and a configuration, as the host does.
+/// Opens a generator with the default [`context`] and the given configuration, as the host would.
 pub fn open<G: Generator>(config: serde_json::Value) -> Result<Opened<G>, Failure> {
     open_with(&context(), config)
 }
 
-/// Opens a generator as the host does.
+/// Opens a generator with the given context and configuration, as the host would.
 pub fn open_with<G: Generator>(
     context: &OpenContext,
     config: serde_json::Value,
@@ -38,37 +39,38 @@ pub fn open_with<G: Generator>(
     Ok(Opened { templates, source })
 }
 
-/// A generator that a test has opened.
+/// A generator under test. Returned by [`open`] and [`open_with`].
 pub struct Opened<G> {
     /// The templates that the generator declared.
     pub templates: Vec<Template>,
     source: Source<G>,
 }
 
-/// A request as the host would send it, with its template's values where it has none of its own.
+/// A request as the host would send it. Fields that the request does not set have the values of its template.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Request {
-    /// Number of the request's template.
+    /// The ID of the request's template.
     pub template: TemplateId,
-    /// Name of the series.
+    /// The name of the series.
     pub series: String,
-    /// HTTP method.
+    /// The HTTP method.
     pub method: String,
-    /// Path and query.
+    /// The path and query.
     pub path: String,
-    /// Body as text, in which invalid UTF-8 is replaced.
+    /// The body as text. Invalid UTF-8 is replaced with U+FFFD.
     pub body: String,
-    /// Names and values of the headers that the request sets itself.
+    /// The names and values of the per-request headers, excluding those of the template.
     pub headers: Vec<(String, String)>,
-    /// The deadline that the request sets itself.
+    /// The per-request deadline, if set.
     pub deadline: Option<Duration>,
-    /// How long the request holds its watch, if it sets that itself.
+    /// The per-request duration of a watch, if set.
     pub hold: Option<Duration>,
     /// The request's tag.
     pub tag: u64,
 }
 
-/// A server's answer to a request, for [`Opened::observe`].
+/// A mock response or failure, to pass to [`Opened::observe`]. Created by [`Request::answered`] and
+/// [`Request::failed`].
 #[derive(Clone, Debug)]
 pub struct Answer {
     tag: u64,
@@ -80,7 +82,7 @@ pub struct Answer {
 }
 
 impl Request {
-    /// An answer to this request, with this HTTP status.
+    /// Creates a mock response to this request with the given HTTP status.
     pub fn answered(&self, status: u32) -> Answer {
         let failure = match status {
             200..=299 => "",
@@ -92,7 +94,8 @@ impl Request {
         }
     }
 
-    /// No answer to this request, and the class of the failure: `timeout`, `connection`, `http2-protocol` or `unknown`.
+    /// Creates a mock failure of this request without a response. `class` is `timeout`, `connection`, `http2-protocol`
+    /// or `unknown`.
     pub fn failed(&self, class: &'static str) -> Answer {
         Answer {
             tag: self.tag,
@@ -106,21 +109,21 @@ impl Request {
 }
 
 impl Answer {
-    /// Sets a header of the answer, by its name in lower case.
+    /// Adds a response header. `name` must be in lower case.
     #[must_use]
     pub fn header(mut self, name: &str, value: &str) -> Self {
         self.headers.push((name.to_owned(), value.to_owned()));
         self
     }
 
-    /// Sets the body of the answer.
+    /// Sets the response body.
     #[must_use]
     pub fn body(mut self, body: Value) -> Self {
         self.body = body;
         self
     }
 
-    /// The values that the host would capture from this answer.
+    /// Returns the values that the host would capture from this response.
     fn captured(&self, wanted: &[String]) -> Vec<u8> {
         if self.status == 0 || wanted.is_empty() {
             return Vec::new();
@@ -142,7 +145,7 @@ impl Answer {
 }
 
 impl<G: Generator> Opened<G> {
-    /// Returns the next requests, at most `limit`, and true if the generator has no more.
+    /// Requests one batch of at most `limit` requests. Returns the requests, and `true` if the generator has finished.
     pub fn next(&self, limit: u32) -> Result<(Vec<Request>, bool), Failure> {
         let batch = self.source.next_batch(limit)?;
         let mut rest = batch.arena.as_slice();
@@ -209,8 +212,8 @@ impl<G: Generator> Opened<G> {
 }
 
 impl<G: ReactiveGenerator> Opened<G> {
-    /// Tells the generator the outcomes of requests: `opened.observe(&[requests[0].answered(201)])`. As in the host,
-    /// the values that templates [capture](Template::capture) are taken from headers and bodies.
+    /// Passes outcomes to the generator: `opened.observe(&[requests[0].answered(201)])`. As in the host, the values
+    /// that templates [capture](Template::capture) are extracted from the headers and bodies.
     pub fn observe(&self, answers: &[Answer]) -> Result<(), Failure> {
         let captured = |answer: &Answer| {
             let template = self.templates.get(answer.template.0 as usize);
@@ -238,7 +241,7 @@ impl<G: ReactiveGenerator> Opened<G> {
 }
 
 impl<G: ReplayGenerator> Opened<G> {
-    /// Returns when the next requests are to be sent, at most `limit` times.
+    /// Returns the send times of the next requests, at most `limit` of them.
     pub fn schedule(&self, limit: u32) -> Result<Vec<u64>, Failure> {
         self.source.next_arrivals(limit)
     }

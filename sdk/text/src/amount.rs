@@ -1,15 +1,15 @@
-//! Formats numbers for people. All output uses these functions, so that a value always looks the same.
+//! Formats numbers for display. All output uses these functions, so that values are formatted consistently.
 
 use std::fmt;
 
-/// Significant digits of values whose unit depends on their size, such as times.
+/// The significant digits of values whose unit depends on their magnitude, such as durations.
 const SCALED_DIGITS: i32 = 3;
-/// Significant digits of other numbers. There are more, because these numbers are compared with limits.
+/// The significant digits of other values. They get more digits because they are compared with thresholds.
 const PLAIN_DIGITS: i32 = 4;
-/// Most additional digits that are used to distinguish a number from its limit.
+/// The maximum number of extra digits used to distinguish a value from its threshold.
 const MOST_MORE: usize = 6;
 
-/// Units of a quantity, the largest first, each with its size in the base unit.
+/// The units of a quantity, largest first, each with its size in the base unit.
 type Scale = &'static [(f64, &'static str)];
 
 const TIMES: Scale = &[(1.0, "s"), (1e-3, "ms"), (1e-6, "us"), (1e-9, "ns")];
@@ -32,7 +32,8 @@ const BITS_PER_SECOND: Scale = &[
     (1.0, "bit/s"),
 ];
 
-/// A rounded number and its unit, such as `2.65s`. They are separate, because HTML pages format them differently.
+/// A rounded number and its unit, such as `2.65s`. They are separate fields because HTML reports style them
+/// differently.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Amount {
     /// For example `2.65`.
@@ -42,20 +43,21 @@ pub struct Amount {
 }
 
 impl Amount {
-    /// `unit` is one that reports use: `seconds`, `bytes`, `ratio`, `bits-per-second`, …
+    /// Formats `value` in one of the units that reports use, such as `seconds`, `bytes`, `ratio` or `bits-per-second`.
     pub fn new(value: f64, unit: &str) -> Self {
         Self::rounded(value, None, unit, 0)
     }
 
-    /// Uses enough digits to distinguish the value from `other`, because a limit may be missed by very little.
+    /// Formats `value` with enough digits to distinguish it from `other`, because a threshold may fail by a tiny
+    /// margin.
     pub fn beside(value: f64, other: f64, unit: &str) -> Self {
         let shown = |value, more| Self::rounded(value, None, unit, more);
         let more = (0..=MOST_MORE).find(|more| shown(value, *more) != shown(other, *more));
         shown(value, more.unwrap_or(0))
     }
 
-    /// A value with half the width of its confidence interval, such as `10.5 ±0.4 Gbit/s`. The larger of the two
-    /// determines the unit, and there are enough digits to show at least one digit of the half width.
+    /// Formats a value with the half-width of its confidence interval, such as `10.5 ±0.4 Gbit/s`. The larger of the
+    /// two determines the unit, and at least one significant digit of the half-width is shown.
     pub fn with_interval(value: f64, half: Option<f64>, unit: &str) -> Self {
         Self::rounded(value, half, unit, 0)
     }
@@ -75,7 +77,7 @@ impl Amount {
             unit => (1.0, unit, behind(larger, PLAIN_DIGITS)),
         };
         let of_half = half.map_or(0, |half| behind(half / by, 1));
-        // For equal samples, rounding errors give a tiny interval. Do not add digits for that.
+        // Identical samples give a tiny interval through rounding errors, which must not add digits.
         let of_half = if of_half > MOST_MORE { 0 } else { of_half };
         let behind = digits_behind.max(of_half) + more;
         let mut digits = written(value / by, behind);
@@ -86,7 +88,8 @@ impl Amount {
         if let Some(half) = half {
             digits.push_str(&format!(" ±{}", written(half / by, behind)));
         } else if !has_scale && digits.contains('.') {
-            // Keep trailing zeros for times, so that columns are aligned; remove them from other numbers.
+            // Keep trailing zeros in scaled units such as durations, so that columns align. Remove them from other
+            // numbers.
             digits.truncate(digits.trim_end_matches('0').trim_end_matches('.').len());
         }
         Self {
@@ -108,12 +111,12 @@ impl fmt::Display for Amount {
     }
 }
 
-/// Formats a time in nanoseconds, such as `2.65s`.
+/// Formats a duration in nanoseconds, such as `2.65s`.
 pub fn time(ns: u64) -> String {
     seconds(ns as f64 / 1e9)
 }
 
-/// Formats a time in seconds, such as `2.65s`.
+/// Formats a duration in seconds, such as `2.65s`.
 pub fn seconds(seconds: f64) -> String {
     Amount::new(seconds, "seconds").to_string()
 }
@@ -123,7 +126,7 @@ pub fn bytes(bytes: u64) -> String {
     Amount::new(bytes as f64, "bytes").to_string()
 }
 
-/// Selects a unit. Returns its size, its name, and the number of decimal places.
+/// Selects the unit for `value`. Returns the unit's size, its symbol, and the number of decimal places.
 fn scaled(value: f64, scale: Scale) -> (f64, &'static str, usize) {
     let (smallest, word) = scale.last().copied().unwrap_or((1.0, ""));
     // If a value is rounded up to the next unit, use that unit: 999.9 ms becomes 1 s.
@@ -139,12 +142,13 @@ fn scaled(value: f64, scale: Scale) -> (f64, &'static str, usize) {
     }
 }
 
-/// Number of decimal places that gives a number `digits` significant digits.
+/// Returns the number of decimal places that shows `digits` significant digits of `value`.
 fn behind(value: f64, digits: i32) -> usize {
     usize::try_from(digits - 1 - power(value, digits)).unwrap_or(0)
 }
 
-/// Exponent of the first digit after rounding to `digits` significant digits: 9.999 becomes 10, so its exponent is 1.
+/// Returns the decimal exponent of `value` after rounding to `digits` significant digits: 9.999 becomes 10, so its
+/// exponent is 1.
 fn power(value: f64, digits: i32) -> i32 {
     let behind = usize::try_from(digits - 1).unwrap_or(0);
     let text = format!("{:.behind$e}", nudged(value));
@@ -159,13 +163,14 @@ fn written(value: f64, behind: usize) -> String {
     match value {
         _ if value == f64::INFINITY => "+Inf".to_owned(),
         _ if value == f64::NEG_INFINITY => "-Inf".to_owned(),
-        // Also matches -0, which is the sum of no numbers.
+        // Also matches -0, which is the sum of an empty sequence.
         0.0 => "0".to_owned(),
         _ => format!("{:.behind$}", nudged(value)),
     }
 }
 
-/// Corrects rounding: 2.645 should become 2.65, although its binary value is a little smaller than 2.645.
+/// Compensates for binary representation before rounding: 2.645 should round to 2.65, although its binary value is
+/// slightly smaller.
 fn nudged(value: f64) -> f64 {
     value * (1.0 + 1e-12)
 }

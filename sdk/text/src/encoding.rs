@@ -8,14 +8,14 @@ use std::{
 use encoding_rs::{Encoding, UTF_16BE, UTF_16LE};
 use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// Number of bytes at the start of a text that are used to recognise UTF-16.
+/// The number of leading bytes that are inspected to detect UTF-16.
 const BEGINNING_BYTES: usize = 256;
 /// Byte-order mark.
 const BOM: char = '\u{feff}';
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotText {
-    /// Probably a character set with one byte per character.
+    /// Probably a single-byte encoding.
     #[error(
         "is not UTF-8: byte {byte:#04x} in line {line}; it looks like Latin-1: save it as UTF-8"
     )]
@@ -24,7 +24,7 @@ pub enum NotText {
         byte: u8,
         line: usize,
     },
-    /// Another character set, or a damaged file.
+    /// Another encoding, or a corrupt file.
     #[error("is not UTF-8: byte {byte:#04x} in line {line}; save it as UTF-8")]
     Other {
         /// The first byte that is not valid UTF-8.
@@ -35,15 +35,15 @@ pub enum NotText {
     Cut,
     #[error("is UTF-16, but cut or damaged; save it as UTF-8")]
     Utf16,
-    /// The file contains control characters. If a part of it is UTF-16, it contains many NUL characters.
+    /// The file contains control characters. This includes files that are partly UTF-16, which has many NUL bytes.
     #[error(
         "is no text: byte {byte:#04x} in line {line}; if it is one, a part of it was written in another encoding"
     )]
     Binary { byte: u8, line: usize },
 }
 
-/// Decodes UTF-8, and UTF-16 if it has a byte-order mark or can be recognised with certainty. All lines end in `\n`
-/// afterwards. An error completes a sentence that starts with the file's name.
+/// Decodes UTF-8, or UTF-16 that has a byte-order mark or can be detected reliably. Normalises line endings to `\n`.
+/// The error message is meant to follow the name of the file.
 pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     let text = match utf16_of(bytes) {
         Some(encoding) => encoding
@@ -63,7 +63,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
         text if text.contains('\r') => {
             let text = text.trim_start_matches(BOM);
             let text = text.replace("\r\n", "\n");
-            // Old Macs and some spreadsheets end lines with a single `\r`.
+            // Classic Mac OS and some spreadsheets end lines with a single `\r`.
             let is_old = !text.contains('\n');
             Cow::Owned(if is_old {
                 text.replace('\r', "\n")
@@ -77,7 +77,7 @@ pub fn decode(bytes: &[u8]) -> Result<Cow<'_, str>, NotText> {
     })
 }
 
-/// Decodes a text of any length while it is read. Line ends and invalid bytes are not changed.
+/// Wraps a reader of any length to decode it to UTF-8. Line endings and invalid bytes are left unchanged.
 pub(crate) fn decoded<'r>(mut bytes: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
     let mut beginning = Vec::with_capacity(BEGINNING_BYTES);
     let mut first = bytes.by_ref().take(BEGINNING_BYTES as u64);
@@ -96,8 +96,8 @@ pub(crate) fn decoded<'r>(mut bytes: impl Read + Send + 'r) -> IoResult<Box<dyn 
     ))
 }
 
-/// Recognises UTF-16. It must begin with a byte-order mark or with two ASCII characters, as all file formats read here
-/// do. Unlike binary data, it must not contain control characters.
+/// Detects UTF-16. The text must start with a byte-order mark or with two ASCII characters, as all supported file
+/// formats do. Unlike binary data, it must not contain control characters.
 fn utf16_of(bytes: &[u8]) -> Option<&'static Encoding> {
     let beginning = bytes.get(..BEGINNING_BYTES).unwrap_or(bytes);
     let (units, _) = beginning.as_chunks::<2>();
@@ -118,7 +118,7 @@ fn utf16_of(bytes: &[u8]) -> Option<&'static Encoding> {
     is_text(u16::from_be_bytes).then_some(UTF_16BE)
 }
 
-/// Guesses the encoding of a text that is not valid UTF-8 at the position `at`.
+/// Diagnoses the likely cause of invalid UTF-8 at `offset`.
 fn not_utf8(bytes: &[u8], at: usize, is_cut: bool) -> NotText {
     let is_control = |byte: &u8| *byte < 0x20 && !byte.is_ascii_whitespace();
     if let Some(at) = bytes.iter().position(is_control) {
@@ -132,7 +132,7 @@ fn not_utf8(bytes: &[u8], at: usize, is_cut: bool) -> NotText {
     let line = line_of(bytes, at);
     let mut rest = bytes.iter().skip(at).copied();
     let byte = rest.next().unwrap_or_default();
-    // Two non-ASCII bytes in a row may belong to a character set with two bytes per character.
+    // Two consecutive non-ASCII bytes may belong to a double-byte encoding.
     match rest.next() {
         Some(next) if !next.is_ascii() => NotText::Other { byte, line },
         _ => NotText::Latin1 { byte, line },

@@ -1,4 +1,5 @@
-//! Reads text files named by the user. They may be compressed with gzip, and have any encoding of [`crate::decode`].
+//! Reads user-provided text files. They may be compressed with gzip, and use any encoding that [`crate::decode`]
+//! supports.
 
 use std::{
     fs::File,
@@ -10,14 +11,14 @@ use flate2::bufread::MultiGzDecoder;
 
 use crate::encoding::{NotText, decode, decoded};
 
-/// What a file is used for, and its largest size. Audit logs and traces may have any length; see [`stream`].
+/// The purpose of a file, and its size limit. Audit logs and traces have no limit; see [`stream`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Kind {
-    /// Name in messages.
+    /// The description used in messages.
     pub name: &'static str,
-    /// Largest size after decompression.
+    /// The maximum size after decompression.
     pub max_mib: u64,
-    /// True if an empty file is valid.
+    /// Whether an empty file is valid.
     may_be_empty: bool,
 }
 
@@ -63,7 +64,7 @@ impl Kind {
     }
 }
 
-/// Why a file could not be read. Completes a sentence that starts with the file's name.
+/// The reason why a file could not be read. The message is meant to follow the name of the file.
 #[derive(Debug, thiserror::Error)]
 pub enum Problem {
     #[error("cannot be read: {0}")]
@@ -125,12 +126,12 @@ pub fn bytes(file: impl Read + Send, kind: Kind) -> Result<Vec<u8>, Problem> {
     Ok(bytes)
 }
 
-/// Reads a text of any length and converts it to UTF-8. Line ends are not changed.
+/// Returns a reader that converts a file of any length to UTF-8. Line endings are left unchanged.
 pub fn stream<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
     decoded(unpacked(file)?)
 }
 
-/// Decompresses a file if it is compressed with gzip.
+/// Returns a reader that decompresses the file if it is compressed with gzip.
 pub fn unpacked<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send + 'r>> {
     let mut file = BufReader::with_capacity(256 << 10, file);
     if file.fill_buf()?.starts_with(GZIP) {
@@ -139,7 +140,6 @@ pub fn unpacked<'r>(file: impl Read + Send + 'r) -> IoResult<Box<dyn Read + Send
     Ok(Box::new(file))
 }
 
-/// The first bytes of each gzip file.
 const GZIP: &[u8] = &[0x1f, 0x8b];
 
 #[cfg(test)]

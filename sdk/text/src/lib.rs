@@ -1,8 +1,8 @@
-//! Handles text from outside: reads files in any encoding ([`mod@file`]), and makes texts from plugins, servers,
-//! measuring programs and reports safe to show. [`Amount`] formats numbers.
+//! Text handling: reads files in any encoding ([`mod@file`]), sanitises untrusted text from plugins, servers, external
+//! programs and reports for display, and formats numbers ([`Amount`]).
 //!
-//! Control characters can move the cursor, change the window's title or fill the clipboard, and invisible characters
-//! can change the order in which text is shown. They are replaced by `�`, so that readers see that something was there.
+//! Control characters can move the cursor, change the window title or write to the clipboard, and invisible characters
+//! can reorder the displayed text. Both are replaced by `�`, so that readers can see that something was removed.
 
 mod amount;
 mod encoding;
@@ -33,7 +33,7 @@ pub fn printable(text: &str) -> String {
         .collect()
 }
 
-/// Makes a text printable on a single line: newlines (with surrounding spaces) and tabs become a space.
+/// Sanitises text for display on a single line. Tabs, and newlines with their surrounding spaces, become one space.
 pub fn line(text: &str) -> String {
     let text = printable(text).replace('\t', " ");
     let mut lines = text.split('\n');
@@ -46,10 +46,10 @@ pub fn line(text: &str) -> String {
     line
 }
 
-/// A single line without spaces at its ends, cut to at most `max_bytes` without splitting a character.
+/// Like [`line()`], but also trims the text and truncates it to `max_bytes` at a character boundary, appending `…`.
 pub fn one_line(text: &str, max_bytes: usize) -> String {
     let text = text.trim();
-    // Cut the text first, because a plugin may send megabytes.
+    // Truncate before sanitising, because a plugin may send megabytes.
     let start = text.get(..text.floor_char_boundary(max_bytes));
     let start = start.unwrap_or_default();
     let mut line = line(start);
@@ -60,7 +60,7 @@ pub fn one_line(text: &str, max_bytes: usize) -> String {
     line
 }
 
-/// Applies [`line()`] to all texts and keys in a JSON value, for example in a plugin's schema.
+/// Applies [`line()`] to all strings and keys in a JSON value, such as a plugin's schema.
 pub fn value(value: &Value) -> Value {
     match value {
         Value::String(text) => line(text).into(),
@@ -73,7 +73,8 @@ pub fn value(value: &Value) -> Value {
     }
 }
 
-/// An error with its causes, because many libraries name only in the innermost one what happened.
+/// Formats an error with its chain of sources, because many libraries put the useful detail only in the innermost
+/// error.
 pub fn with_causes(error: &dyn Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
@@ -93,16 +94,17 @@ fn is_unprintable(c: char) -> bool {
             c,
             // Soft hyphen, Arabic letter mark, byte order mark.
             '\u{ad}' | '\u{61c}' | '\u{feff}'
-            // Characters without width, and those that change the direction of text.
+            // Zero-width characters and bidirectional controls.
             | '\u{200b}'..='\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2060}'..='\u{206f}'
-            // Annotations, and tag characters, which can hide a whole text.
+            // Annotation and tag characters, which can hide an entire text.
             | '\u{fff9}'..='\u{fffb}' | '\u{e0000}'..='\u{e007f}'
-            // Code points that are no characters, and invalid in XML.
+            // Noncharacters, which are invalid in XML.
             | '\u{fffe}' | '\u{ffff}'
         )
 }
 
-/// Text for people, written with `writeln!`. Each call writes exactly one line, even if a value contains newlines.
+/// Builds sanitised, human-readable text with `writeln!`. Each call writes exactly one line, even if a value contains
+/// newlines.
 #[derive(Clone, Debug, Default)]
 pub struct Page(String);
 

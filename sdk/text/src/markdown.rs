@@ -1,9 +1,9 @@
-//! Escapes text for GitHub's Markdown.
+//! Escapes text for GitHub Flavored Markdown.
 
-/// Escapes a text for a paragraph, a list or a table cell. Words that could be markup become code spans, because GitHub
-/// recognises mentions, issues, emoji and addresses even if their characters are escaped.
+/// Escapes text for a paragraph, a list or a table cell. Words that could be markup become code spans, because GitHub
+/// recognises mentions, issue references, emoji and URLs even if their characters are escaped.
 pub fn markdown(text: &str) -> String {
-    // A code span may contain backticks, if it is enclosed by more of them than occur in a row.
+    // A code span may contain backticks if its fence is longer than any run of backticks inside it.
     let longest = text
         .split(|c| c != '`')
         .map(str::len)
@@ -28,7 +28,7 @@ pub fn markdown(text: &str) -> String {
     words.collect::<Vec<_>>().join(" ")
 }
 
-/// True for a word of letters and digits, which may have punctuation around it.
+/// Returns true for an alphanumeric word, which may be surrounded by punctuation.
 fn is_plain(word: &str) -> bool {
     let word = word.trim_start_matches(['(', '+', '-']);
     let word = word.trim_end_matches([')', ',', ';', ':', '.', '%', '…', '-']);

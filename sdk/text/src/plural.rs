@@ -1,4 +1,4 @@
-//! Counts with a noun in the singular or the plural.
+//! Formats counts with a singular or plural noun.
 
 use std::fmt::Display;
 

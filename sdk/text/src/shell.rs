@@ -1,19 +1,19 @@
-//! Quotes flags in messages, because people copy them into a shell: a value from outside must neither be run as a
-//! command nor be taken for another flag.
+//! Shell-quotes flags in messages, because users paste them into a shell. An untrusted value must not be executed as a
+//! command or parsed as another flag.
 
 use std::fmt;
 
 use super::is_unprintable;
 
-/// A flag with its value, such as `--allow sh` or `--output 'a b.json'`.
+/// Formats a flag with its quoted value, such as `--allow sh` or `--output 'a b.json'`.
 pub fn flag(name: &str, value: impl fmt::Display) -> String {
     let value = value.to_string();
-    // After a space, a value that begins with `-` would be taken for another flag.
+    // After a space, a value that starts with `-` would be parsed as another flag.
     let between = if value.starts_with('-') { '=' } else { ' ' };
     format!("{name}{between}{}", word(value))
 }
 
-/// A single word of a command, quoted if necessary.
+/// Formats `text` as a single shell word, quoting it if necessary.
 pub fn word(text: impl fmt::Display) -> String {
     // Terminals interpret control characters even in quotes: a pasted Ctrl-C would end the quoted text.
     let text = text.to_string().replace(is_unprintable, "\u{fffd}");

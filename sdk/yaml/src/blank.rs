@@ -1,9 +1,9 @@
-//! Finds characters that look like a space but are none in YAML. They come with text that was copied from web pages.
+//! Detects characters that look like a space but are not YAML whitespace. They usually come from text copied from web
+//! pages.
 
 use crate::Malformed;
 
-/// Reports such a character if it is in this line, or right above it, at a place where a space would separate two
-/// parts.
+/// Returns an error if `line`, or a line just above it, has such a character where a separating space is expected.
 #[must_use]
 pub fn odd_blank(text: &str, line: usize) -> Option<Malformed> {
     // JSON allows tabs for indentation.
@@ -31,7 +31,7 @@ pub fn odd_blank(text: &str, line: usize) -> Option<Malformed> {
     .last()
 }
 
-/// The parser may notice an error this many lines later.
+/// The parser may report an error up to this many lines after its cause.
 const LINES_ABOVE: usize = 2;
 
 #[must_use]
@@ -39,7 +39,7 @@ pub fn is_odd_blank(letter: char) -> bool {
     !letter.is_ascii() && (letter.is_whitespace() || letter == '\u{200b}')
 }
 
-/// Explains the character with which a text begins.
+/// Returns an error message for the invalid whitespace character at the start of `text`.
 #[must_use]
 pub fn of_odd_blank(text: &str) -> String {
     let name = match text.chars().next().unwrap_or_default() {

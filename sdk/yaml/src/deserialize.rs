@@ -1,4 +1,4 @@
-//! Converts a tree to any type as Go's decoders do: the wanted type decides what an unquoted word means.
+//! Deserialises a [`Node`] as Go's decoders do: the target type determines the meaning of a plain scalar.
 
 use std::fmt;
 
@@ -27,7 +27,7 @@ impl Error for Malformed {
 }
 
 impl Node {
-    /// Adds the place of this value to errors that have none.
+    /// Deserialises this node with `seed`, and adds the node's position to errors that have none.
     fn seeded<'de, S: DeserializeSeed<'de>>(&'de self, seed: S) -> Result<S::Value, Malformed> {
         seed.deserialize(self).map_err(|error| Malformed {
             at: error.at.or(Some(self.at)),
@@ -36,7 +36,7 @@ impl Node {
     }
 }
 
-/// Accepts whole numbers that are written with a point.
+/// Defines integer methods that also accept floats without a fractional part.
 macro_rules! whole_numbers {
     ($($method:ident)*) => {$(
         #[expect(clippy::cast_possible_truncation, reason = "only whole numbers are converted")]
@@ -162,7 +162,7 @@ impl<'de> SeqAccess<'de> for Items<'de> {
 
 struct Entries<'n> {
     left: std::slice::Iter<'n, Entry>,
-    /// Value of the key that was returned last.
+    /// The value of the most recently returned key.
     value: Option<&'n Node>,
 }
 

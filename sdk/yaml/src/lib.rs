@@ -1,5 +1,4 @@
-//! Reads YAML and JSON as people and other programs write them. Values mean the same as for the tool that a file was
-//! written for; see [`Rules`].
+//! Parses YAML and JSON with the same semantics as the tool that a file was written for; see [`Rules`].
 
 mod blank;
 mod deserialize;
@@ -18,10 +17,10 @@ use serde_json::Value;
 
 use load::Loader;
 
-/// Why a text cannot be read.
+/// An error in a YAML or JSON text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Malformed {
-    /// Line and column, both counted from 1.
+    /// The line and column, both 1-based.
     pub at: Option<(usize, usize)>,
     pub why: String,
 }
@@ -37,7 +36,7 @@ impl fmt::Display for Malformed {
 
 impl std::error::Error for Malformed {}
 
-/// Reads a text with one document, by the rules of YAML 1.2.
+/// Deserialises a single document according to YAML 1.2.
 pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, Malformed> {
     let mut documents = Loader::new(text, Rules::Core);
     let document = documents.next().transpose()?;
@@ -47,7 +46,7 @@ pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, Malformed> {
     T::deserialize(&document.unwrap_or_default())
 }
 
-/// Reads the documents of a text as Kubernetes does, and leaves out empty ones.
+/// Parses all documents as Kubernetes does, and skips empty documents.
 pub fn documents(text: &str) -> Result<Vec<Value>, Malformed> {
     let documents = Loader::new(text, Rules::Kubernetes);
     let values = documents.map(|document| document?.value());
@@ -55,8 +54,8 @@ pub fn documents(text: &str) -> Result<Vec<Value>, Malformed> {
     values.filter(has_words).collect()
 }
 
-/// The first key that stands twice in the same mapping, and the place where it is repeated:
-/// `line 5, column 3: jobs[0]: the key "qps" stands there twice`. `None` also if the text is not valid YAML.
+/// Returns an error for the first duplicate key in a mapping, at the position of the duplicate:
+/// `line 5, column 3: jobs[0]: duplicate key "qps"`. Returns `None` if there is none, or if the text is not valid YAML.
 #[must_use]
 pub fn key_twice(text: &str) -> Option<Malformed> {
     let mut documents = Loader::new(text, Rules::Go);
@@ -64,16 +63,16 @@ pub fn key_twice(text: &str) -> Option<Malformed> {
     documents.twice
 }
 
-/// Line and column, both counted from 1, of the value at a path such as `jobs[0].name` in the first document. If there is no
-/// such value, the place of the closest one that would contain it.
+/// Returns the 1-based line and column of the value at a path such as `jobs[0].name` in the first document. If the
+/// value does not exist, returns the position of its closest existing ancestor.
 #[must_use]
 pub fn place(text: &str, path: &str) -> Option<(usize, usize)> {
     let document = Loader::new(text, Rules::Go).next()?;
     Some(document.ok()?.nearest(path))
 }
 
-/// Makes all numbers floats, as Go's decoder of JSON does where no type asks for whole ones. Templates see the difference:
-/// `gt .n 0.0` compares floats, and a million is printed as `1e+06`.
+/// Converts all numbers to floats, as Go's JSON decoder does when no type requires an integer. This affects templates:
+/// `gt .n 0.0` compares floats, and one million is printed as `1e+06`.
 pub fn numbers_to_floats(value: &mut Value) {
     match value {
         Value::Number(number) => *value = number.as_f64().into(),

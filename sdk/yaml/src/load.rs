@@ -1,4 +1,4 @@
-//! Makes a tree of each document in a text.
+//! Builds a tree of nodes for each document in a text.
 
 use std::collections::HashMap;
 
@@ -11,34 +11,35 @@ use crate::{
     scalar::Scalar,
 };
 
-/// The reader for which a text was written. Readers differ in the meaning of unquoted words, and in what `<<` replaces.
+/// The YAML parser that a text was written for. Parsers differ in how they resolve plain scalars, and in which keys a
+/// merge (`<<`) overrides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Rules {
-    /// YAML 1.2: `0600` and `yes` are texts.
+    /// YAML 1.2: `0600` and `yes` are strings.
     Core,
-    /// `gopkg.in/yaml.v3`, with which kube-burner reads its configuration: `0600` is 384, and `yes` is a text unless a boolean
-    /// is wanted, for which it is true.
+    /// `gopkg.in/yaml.v3`, which kube-burner uses for its configuration: `0600` is 384, and `yes` is a string unless
+    /// the target type is a boolean.
     Go,
     /// `sigs.k8s.io/yaml`, which kubectl, ClusterLoader2 and perfscale-load-generator use: `0600` is 384 and `yes` is
     /// true.
     Kubernetes,
 }
 
-/// Maximum depth of lists and mappings.
+/// The maximum nesting depth of sequences and mappings.
 const MAX_DEPTH: usize = 128;
-/// Maximum number of values that the aliases of a text may copy.
+/// The maximum number of nodes that the aliases in a text may expand to.
 const MAX_COPIED_NODES: usize = 1 << 20;
 
-/// Returns the documents one after another.
+/// An iterator over the documents in a text.
 pub(crate) struct Loader<'t> {
     text: &'t str,
     rules: Rules,
     events: Parser<'t, StrInput<'t>>,
     anchors: HashMap<usize, Node>,
     copied_nodes: usize,
-    /// Path of the present node, for messages.
+    /// The path of the current node, for error messages.
     path: Vec<String>,
-    /// The first key that was repeated in its mapping.
+    /// The first duplicate key in any mapping.
     pub(crate) twice: Option<Malformed>,
     is_over: bool,
 }
@@ -71,7 +72,7 @@ impl<'t> Loader<'t> {
         options.block_nesting_limit = MAX_DEPTH;
         options.set_emit_comments(false);
         options.bom_inside_document_as_content = true;
-        // Readers of manifests work line by line, and add a missing line feed at the end of the text.
+        // Manifest readers work line by line, and so add a missing line feed at the end of the text.
         options.block_scalar_eof_without_line_feed = rules == Rules::Go;
         let text = text.trim_start_matches('\u{feff}');
         Self {
@@ -157,7 +158,7 @@ impl<'t> Loader<'t> {
         }
     }
 
-    /// If a key stands twice, its last value counts.
+    /// Parses the entries of a mapping. For a duplicate key, the last value wins.
     fn entries(&mut self) -> Result<Vec<Entry>, Malformed> {
         let mut entries: Vec<Entry> = Vec::new();
         let mut known: HashMap<String, usize> = HashMap::new();

@@ -1,4 +1,4 @@
-//! The values of a text, with their places.
+//! The tree of values in a document, with their positions.
 
 use serde_json::{Map, Value};
 
@@ -8,10 +8,10 @@ use crate::{
     scalar::{Meaning, Scalar},
 };
 
-/// Line and column, both counted from 1.
+/// A line and column, both 1-based.
 pub(crate) type Place = (usize, usize);
 
-/// A value of a document. It can be deserialised as Go's decoders do, which accept a number where a text is wanted.
+/// A value in a document. It deserialises as in Go's decoders, which accept a number where a string is expected.
 #[derive(Clone, Debug, Default)]
 pub struct Node {
     pub(crate) at: Place,
@@ -38,7 +38,7 @@ pub(crate) struct Entry {
 }
 
 impl Node {
-    /// The first document of a text; null if there is none.
+    /// Parses the first document of a text. Returns null if there is none.
     pub fn first(text: &str, rules: Rules) -> Result<Self, Malformed> {
         Ok(Loader::new(text, rules)
             .next()
@@ -71,7 +71,7 @@ impl Node {
         })
     }
 
-    /// The text of this value when it is used as a key in JSON.
+    /// Converts this node to a JSON object key.
     pub(crate) fn key(&self, rules: Rules) -> Result<String, Malformed> {
         match &self.content {
             Content::Scalar(scalar) => match (&scalar.meaning, rules) {
@@ -84,7 +84,8 @@ impl Node {
         }
     }
 
-    /// The entries that `<<: ` with this value adds. If several mappings have the same key, the first one counts.
+    /// Returns the entries that a merge key (`<<`) with this value adds. If several mappings have the same key, the
+    /// first one wins.
     pub(crate) fn merged(self) -> Result<Vec<Entry>, Malformed> {
         let refused =
             self.refuse("what is merged with `<<` has to be a mapping, or a list of them");
@@ -104,7 +105,7 @@ impl Node {
         }
     }
 
-    /// Number of values in this one, including itself.
+    /// Returns the number of nodes in this subtree, including this node.
     pub(crate) fn count(&self) -> usize {
         1 + match &self.content {
             Content::Scalar(_) => 0,
@@ -113,7 +114,7 @@ impl Node {
         }
     }
 
-    /// Place of the value at a path. If there is no such value, the place of the closest one that would contain it.
+    /// Returns the position of the value at `path`, or of its closest existing ancestor.
     pub(crate) fn nearest(&self, path: &str) -> Place {
         let mut node = self;
         for step in path.split(['.', '[', ']']).filter(|step| !step.is_empty()) {
@@ -131,8 +132,8 @@ impl Node {
         node.at
     }
 
-    /// Removes keys without a value, because Go keeps the defaults for them. In mappings with a name in `texts`, all values
-    /// become texts; those with a name in `whole` keep all keys.
+    /// Removes keys with null values, because Go keeps the defaults for them. In mappings named in `string_maps`, all
+    /// values become strings. Mappings named in `verbatim_maps` are left unchanged.
     pub fn without_nulls(&mut self, texts: &[&str], whole: &[&str]) {
         match &mut self.content {
             Content::Scalar(_) => {}

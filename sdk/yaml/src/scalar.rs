@@ -1,4 +1,4 @@
-//! Decides what unquoted words mean.
+//! Resolves the type of a scalar: null, boolean, number or string.
 
 use data_encoding::BASE64;
 use granit_parser::{ScalarStyle, Tag};
@@ -6,7 +6,7 @@ use serde_json::{Number, Value};
 
 use crate::load::Rules;
 
-/// The prefix of tags that `!!` stands for.
+/// The tag prefix that `!!` abbreviates.
 const YAML: &str = "tag:yaml.org,2002:";
 
 #[derive(Clone, Debug, Default)]
@@ -22,7 +22,7 @@ pub(crate) enum Meaning {
     Null,
     Bool(bool),
     Number(Number),
-    /// Infinity or not-a-number, which JSON does not have.
+    /// Infinity or NaN, which JSON cannot represent.
     Endless(f64),
     Text,
 }
@@ -96,7 +96,7 @@ fn meaning(text: &str, rules: Rules) -> Meaning {
     number(text, rules).map_or(Meaning::Text, Meaning::Number)
 }
 
-/// Reads the other words for true and false in YAML 1.1.
+/// Parses the additional boolean literals of YAML 1.1.
 pub(crate) fn truth(text: &str) -> Option<bool> {
     match text {
         "y" | "Y" | "yes" | "Yes" | "YES" | "on" | "On" | "ON" => Some(true),
@@ -141,14 +141,14 @@ fn number(text: &str, rules: Rules) -> Option<Number> {
         .all(is_decimal)
         .then(|| plain.parse().ok())??;
     let float = if is_negative { -float } else { float };
-    // API servers refuse 1.0 where they want a whole number, so Go's reader makes 1 of it.
+    // API servers reject 1.0 for integer fields, so Go's parser converts it to 1.
     if rules == Rules::Kubernetes && float.fract() == 0.0 && float.abs() < 1e18 {
         return Some((float as i64).into());
     }
     Number::from_f64(float)
 }
 
-/// A leading zero without a letter means octal.
+/// Parses an unsigned integer. A leading zero without a radix letter means octal.
 fn integer(digits: &str) -> Option<u64> {
     let (radix, digits) = match digits.get(..2).unwrap_or_default() {
         "0x" | "0X" => (16, digits.get(2..)?),

@@ -44,7 +44,7 @@ fn blanks_that_are_none_are_named_with_their_place() {
         error,
         "line 2, column 1: a tab stands where YAML wants an ordinary blank"
     );
-    // Here a space would not separate anything, so that the character is part of the text.
+    // A space would not be a separator here, so the character is part of the string.
     let text = "a: 5\u{a0}€ {\n";
     assert_eq!(documents(text).unwrap(), [json!({"a": "5\u{a0}€ {"})]);
     let error = documents("a: 5\u{a0}€\nb: [").unwrap_err();
@@ -63,7 +63,7 @@ fn what_nests_too_deeply_is_refused_at_once() {
         assert!(error.contains("nested more than 128 deep"), "{error}");
         assert!(error.starts_with("line 1, column "), "{error}");
     }
-    // Brackets inside a text do not count.
+    // Brackets inside a block scalar do not count.
     let art = format!("a: |\n  {}\n", "[{".repeat(500));
     let read = documents(&art).unwrap();
     assert_eq!(read[0]["a"].as_str().unwrap().len(), 1001);

@@ -1,10 +1,10 @@
-//! Compares with the values that `sigs.k8s.io/yaml` 1.6 and `gopkg.in/yaml.v3` 3.0.1 read in the same texts, which are
-//! in `go-yaml.json`.
+//! Compares parsed values with the output of `sigs.k8s.io/yaml` 1.6 and `gopkg.in/yaml.v3` 3.0.1 for the same texts,
+//! which is recorded in `go-yaml.json`.
 
 use serde_json::Value;
 use yaml::{Node, Rules, key_twice};
 
-/// Go refuses these texts. Here they have the only meaning that is possible.
+/// Go rejects these texts. This crate accepts them, because their meaning is unambiguous.
 const TAKEN_HERE: [&str; 3] = [
     "a: \"\\x41\\u0041\\/\\e\"",
     "a: \"\\ud83d\\ude00\"",
@@ -23,7 +23,7 @@ fn values_are_those_of_go() {
             let ours = Node::first(text, rules).and_then(|node| node.value());
             let is_same = match (&ours, case.get(name)) {
                 (_, Some(gos)) if gos == NOT_COMPARED => true,
-                // JSON has one kind of numbers, Rust's values have two.
+                // JSON has one number type, but `serde_json` distinguishes integers from floats.
                 (Ok(ours), Some(gos)) => as_floats(ours) == as_floats(gos),
                 (Ok(_), None) => {
                     TAKEN_HERE.contains(&text) || name == "go" && key_twice(text).is_some()

@@ -1,4 +1,4 @@
-//! Every way of saying who one is.
+//! Authentication with each supported credential type.
 
 use std::{fs, os::unix::fs::PermissionsExt as _, path::PathBuf};
 

@@ -1,4 +1,4 @@
-//! The profile of nine kinds.
+//! The example profile `nine-kinds.yaml`, which mixes nine request kinds.
 
 use std::fs;
 
@@ -28,7 +28,7 @@ fn runner(kperf: &Kperf, target: &[&str]) -> Value {
     kperf.json("r.json")
 }
 
-/// Keys of a result without the server, sorted.
+/// Returns the sorted latency keys of a result, with the server's address replaced by a placeholder.
 fn keys_of(result: &Value) -> Vec<String> {
     let series = &result["aggregated"]["percentileLatenciesByURL"];
     let mut keys: Vec<String> = series
@@ -59,7 +59,7 @@ fn nine_kinds_have_the_same_keys_on_simulator_and_real_server() {
         let result = runner(&kperf, target);
         assert_eq!(keys_of(&result), expected);
         assert_eq!(result["aggregated"]["total"], 2000, "{result:#}");
-        // Left out when there are none.
+        // `errorStats` is omitted when there are no errors.
         assert!(
             result["aggregated"].get("errorStats").is_none(),
             "{:#}",

@@ -1,4 +1,4 @@
-//! A real API server counts what the client sent.
+//! Server-side metrics of a real API server match the requests that the client sent.
 
 use std::{
     net::TcpListener,
@@ -40,7 +40,7 @@ fn the_server_counts_what_was_sent() {
     let kubeconfig = plane.kubeconfig();
     let kubeconfig = text(&kubeconfig);
 
-    // Nobody else lists these.
+    // No other client lists pod templates.
     let list = [("verb", "LIST"), ("resource", "podtemplates")];
     let report = run(
         &kperf,
@@ -78,7 +78,7 @@ fn the_server_counts_what_was_sent() {
         assert_eq!(finding(&report, code), None);
     }
 
-    // By code: what is not there.
+    // Failures are counted by status code: get an object that does not exist.
     kperf.write(
         "none.yaml",
         "version: 1\nspecs:\n- {total: 100, conns: 2, client: 4, requests: [{shares: 1, staleGet: \
@@ -98,7 +98,7 @@ fn the_server_counts_what_was_sent() {
         Some(100.0)
     );
 
-    // A verb that changes something.
+    // A mutating verb.
     let client = plane.client().unwrap();
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "map-0"}});
     client
@@ -120,7 +120,7 @@ fn the_server_counts_what_was_sent() {
         "{report:#}"
     );
 
-    // Of collections too; and what there is not, it does not count.
+    // Deletes of collections are counted too. The server does not count requests for unknown resources.
     let deletes = "0 DELETE /api/v1/namespaces/default/podtemplates\n".repeat(5);
     kperf.write("trace.log", &(deletes + "0 GET /api/v1/podtemplate\n"));
     let trace = [&["run", "trace.log", "--set=writes=true"], &flags[..]].concat();
@@ -141,7 +141,7 @@ fn the_server_counts_what_was_sent() {
         text(&plane.kubeconfig_for_user("nobody", &[]).unwrap()),
     );
 
-    // A restart in the middle is said, and nothing is compared.
+    // A restart during the run is reported, and the request counts are not compared.
     let mut load = kperf.start_load(&arguments(
         "quorum_list version=v1 resource=podtemplates",
         &["--kubeconfig", kubeconfig],
@@ -159,7 +159,8 @@ fn the_server_counts_what_was_sent() {
     assert_eq!(finding(&report, "server/fewer-requests"), None);
 }
 
-/// Changes by a user whom priority and fairness do not exempt, with a webhook that never answers.
+/// Checks the webhook and APF metrics. The writes come from a user who is not exempt from APF, and the webhook never
+/// responds.
 fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
     let webhook = "slow.example.com";
@@ -195,7 +196,7 @@ fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
     let tenant = plane.kubeconfig_for_user("tenant", &[]).unwrap();
     let as_tenant = Client::from_kubeconfig(&tenant).unwrap();
     let end = Instant::now() + Duration::from_secs(60);
-    // The server learns of both after a moment.
+    // The webhook and the role binding take effect after a short delay.
     while !as_tenant.get("/metrics").unwrap().text.contains(webhook) {
         assert!(Instant::now() < end, "the webhook is not asked");
         let map = json!({"metadata": {"generateName": "tried-"}});
@@ -214,7 +215,7 @@ fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
         let value = metric(&report, name, labels);
         value.unwrap_or_else(|| panic!("{name}: {report:#}"))
     };
-    // The server asks the webhook again if it has tried a write with an outdated object from its cache.
+    // The server calls the webhook again if it first tried the write with a stale object from its cache.
     let calls = of("server_webhook_calls", &of_webhook);
     assert!((3.0..=6.0).contains(&calls), "{calls}");
     let seconds = of("server_webhook_time", &of_webhook);
@@ -229,7 +230,8 @@ fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
     client.delete(path).unwrap().success().unwrap();
 }
 
-/// A user who may list nothing and see no metrics: refusals are results, and so is this.
+/// Checks a user who may neither list objects nor read metrics. The rejected requests and the forbidden scrape both
+/// appear in the report.
 fn without_the_right(kperf: &Kperf, kubeconfig: &str) {
     for flag in ["", "--server-metrics=ends"] {
         let report = ended(

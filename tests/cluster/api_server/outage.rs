@@ -1,4 +1,4 @@
-//! A server that is away, or stands still.
+//! Load tests while the API server is unreachable or stalled.
 
 use std::{
     thread,
@@ -15,7 +15,7 @@ fn number(report: &Value, name: &str) -> u64 {
     report["overall"][name].as_u64().expect("a number")
 }
 
-/// Every arrival that came due was sent or dropped, and all that was sent has an end.
+/// Asserts that every scheduled arrival was sent or dropped, and that every sent request succeeded or failed.
 #[track_caller]
 fn nothing_is_lost(report: &Value, arrivals: u64) {
     let (sent, dropped) = (number(report, "sent"), counter(report, "dropped"));
@@ -51,14 +51,15 @@ fn a_restart_in_the_middle_loses_no_measurement() {
     let report = kperf.json("r.json");
     nothing_is_lost(&report, RATE * DURATION.as_secs());
     assert!(number(&report, "failed") > 0, "{report:#}");
-    // Load flows before and again after: of what came due meanwhile, half at least had to succeed.
+    // The load runs before and after the outage. At least half of the requests scheduled while the server was up must
+    // succeed.
     let served = DURATION.saturating_sub(away);
     assert!(
         number(&report, "succeeded") >= RATE * served.as_secs() / 2,
         "away for {away:?}: {report:#}"
     );
     for (key, _) in errors(&report) {
-        // While it starts, a server may also refuse or not yet know its user.
+        // A server that is starting may also reject requests or not yet recognise the user.
         let is_known = ["connection/", "http/"]
             .iter()
             .any(|class| key.starts_with(class));
@@ -77,7 +78,7 @@ fn a_paused_etcd_shows_in_the_latency() {
     let object = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": "cm-0"}});
     let configmaps = "/api/v1/namespaces/default/configmaps";
     let client = plane.client().unwrap();
-    // The server makes the namespace a moment after it is ready.
+    // The server creates the `default` namespace shortly after it becomes ready.
     eventually("a ConfigMap", || {
         let answer = client.post(configmaps, &object).unwrap();
         (answer.status == 201).then_some(()).ok_or(answer.text)
@@ -94,7 +95,7 @@ fn a_paused_etcd_shows_in_the_latency() {
     let _ = load.end().expect(0);
     let report = kperf.json("r.json");
     nothing_is_lost(&report, 160);
-    // Clients enough for all that came due in the pause.
+    // There are enough clients for all requests that were scheduled during the pause.
     assert_eq!(number(&report, "sent"), 160, "{report:#}");
     let slowest = report["overall"]["service_time"]["percentiles_ns"]["p100"]
         .as_u64()

@@ -1,4 +1,4 @@
-//! Pods, and the virtual nodes that they run on.
+//! Requests for pods, and the placement of pods on virtual nodes.
 
 use kperf_control_plane::{Client, ControlPlane};
 use kperf_tests::{eventually, kperf};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{counter, run, text};
 use crate::played;
 
-/// Names of the pods that a label selects, with their nodes.
+/// Returns the name and the node of each pod that matches a label selector.
 fn labelled(client: &Client, selector: &str) -> Vec<(String, String)> {
     let path = format!("/api/v1/pods?labelSelector={selector}");
     let list = client.get(&path).unwrap().success().unwrap().json();
@@ -70,7 +70,7 @@ fn created_pods_are_found_by_their_label_and_go_where_they_are_told() {
     client.delete("/api/v1/nodes/pool-0").unwrap();
 }
 
-/// Removes what `post_del` left in a namespace, as its documentation says.
+/// Deletes the pods that `post_del` left in a namespace, as its documentation recommends.
 pub(super) fn remove_pods(plane: &ControlPlane, namespace: &str) {
     let client = plane.client().unwrap();
     let path = format!(
@@ -83,7 +83,8 @@ pub(super) fn remove_pods(plane: &ControlPlane, namespace: &str) {
     });
 }
 
-/// Controllers make the pods of a Deployment, the scheduler gives them nodes, kwok runs them; our own requests see it.
+/// The controllers create the pods of a Deployment, the scheduler binds them, and kwok runs them. The generators'
+/// requests must observe the result.
 #[test]
 fn pods_of_a_deployment_run_before_our_own_requests() {
     const REPLICAS: u64 = 4;
@@ -114,7 +115,7 @@ fn pods_of_a_deployment_run_before_our_own_requests() {
 
     let kubeconfig = plane.kubeconfig();
     let target = ["--kubeconfig", text(&kubeconfig)];
-    // A watch brings an event for each pod, and one that says that these were all.
+    // A watch delivers one event per pod, plus one event that marks the end of the initial list.
     let watched = |field: &str| {
         let what = format!(
             "watch_list version=v1 resource=pods namespace=default selector=app=web fieldSelector={field}"
@@ -137,7 +138,7 @@ fn pods_of_a_deployment_run_before_our_own_requests() {
         .sum();
     assert_eq!(placed, REPLICAS);
 
-    // A list brings the same pods: more than one that selects none, by what the pods are long.
+    // A list returns the same pods: its response is larger than an empty list by at least the size of the pods.
     let listed = |field: &str| {
         let what = format!(
             "quorum_list version=v1 resource=pods namespace=default selector=app=web fieldSelector={field}"
@@ -164,7 +165,7 @@ fn pods_of_a_deployment_run_before_our_own_requests() {
         "{running} bytes of running pods, {none} of none, {long} of pods: {pods:?}"
     );
 
-    // And what one of them has to say, which its node is asked for.
+    // Read the log of one pod, which the API server fetches from the pod's node.
     let (name, _) = pods.first().expect("a pod");
     let what = format!("get_pod_log namespace=default name={name} container=app tailLines=10");
     let report = run(&kperf, &what, &target, "--total 5");

@@ -1,4 +1,4 @@
-//! A server that has had enough: of a connection, of requests.
+//! An API server that sheds load, with GOAWAY frames or with HTTP 429.
 
 use kperf_control_plane::{Client, ControlPlane, Options};
 use kperf_tests::{eventually, kperf};
@@ -20,7 +20,7 @@ fn goaways_by_chance_cost_no_request() {
     let load = "--total 2000 --conns 4 --client 16";
     let report = run(&kperf, NAMESPACES, &target, load);
     assert_eq!(report["overall"]["succeeded"], 2000, "{report:#}");
-    // 40 are to be expected, each costs a connection.
+    // About 40 GOAWAY frames are expected, and each closes a connection.
     assert!(counter(&report, "goaways") >= 5, "{report:#}");
     assert!(counter(&report, "redials") >= 5);
 }
@@ -35,7 +35,7 @@ fn too_many_requests_are_counted_and_retried_when_asked_to() {
     let Some(plane) = ControlPlane::start_or_skip(options).unwrap() else {
         return;
     };
-    // An admin in system:masters is never refused, so this is somebody else.
+    // Members of system:masters are never throttled, so use another user.
     let client = plane.client().unwrap();
     let binding = json!({
         "apiVersion": "rbac.authorization.k8s.io/v1",
@@ -50,7 +50,7 @@ fn too_many_requests_are_counted_and_retried_when_asked_to() {
         (answer.status == 201).then_some(()).ok_or(answer.text)
     });
     let reader = plane.kubeconfig_for_user("reader", &[]).unwrap();
-    // The server takes a moment to know of the binding.
+    // The role binding takes effect after a short delay.
     let as_reader = Client::from_kubeconfig(&reader).unwrap();
     eventually("the reader's rights", || {
         let answer = as_reader.get("/api/v1/namespaces").unwrap();
@@ -69,7 +69,7 @@ fn too_many_requests_are_counted_and_retried_when_asked_to() {
     assert_eq!(report["overall"]["sent"], 40);
     let retries = counter(&report, "retries");
     assert!(retries > 0, "{report:#}");
-    // The server says `Retry-After: 1` every time, and the waits are in the response time of what is retried.
+    // The server always sends `Retry-After: 1`, and the response time of a retried request includes the waits.
     let raw = &report["phases"][0]["raw"];
     let waited_ns: u64 = numbers(&raw["response_ns"]).sum();
     assert!(

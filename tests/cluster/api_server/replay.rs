@@ -1,4 +1,4 @@
-//! A run, recorded by the server in its audit log, and sent again.
+//! Replays a run from the API server's audit log.
 
 use std::{collections::BTreeMap, fs};
 
@@ -16,7 +16,7 @@ rules:
 - level: Request
 ";
 
-/// Events of loads, those of requests that are over.
+/// Returns the audit events of completed load requests.
 fn of_loads(log: &str) -> impl Iterator<Item = &str> {
     let is_load = |line: &&str| {
         line.contains(r#""userAgent":"kperf-host/"#)
@@ -26,7 +26,7 @@ fn of_loads(log: &str) -> impl Iterator<Item = &str> {
     log.lines().filter(is_load)
 }
 
-/// How many requests there were for each verb, resource and subresource.
+/// Counts the requests by verb, resource and subresource.
 fn counts(log: &str) -> BTreeMap<String, u64> {
     let mut counts = BTreeMap::new();
     for line in of_loads(log) {
@@ -36,7 +36,7 @@ fn counts(log: &str) -> BTreeMap<String, u64> {
             "{} {} {}",
             event["verb"], object["resource"], object["subresource"]
         );
-        // What the replay asks for itself, once.
+        // Exclude the one request that the replay sends on its own behalf.
         let is_own = event["requestURI"] == "/api/v1/namespaces?limit=1";
         *counts.entry(what).or_default() += u64::from(!is_own);
     }
@@ -85,7 +85,7 @@ fn a_recorded_run_is_sent_again() {
     assert!(recorded.len() >= 8, "{recorded:?}");
     assert_eq!(again, recorded);
 
-    // In the names of those who sent them, who here are the user himself.
+    // Impersonate the original senders. Here, the original sender is the replaying user.
     let words = ["run", "recorded.log", "--set", "impersonate=true"];
     let words = [&words[..], &target].concat();
     kperf

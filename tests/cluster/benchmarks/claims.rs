@@ -1,4 +1,4 @@
-//! Devices that pods claim, as the real scheduler hands them out.
+//! Dynamic resource allocation: the real scheduler allocates devices to the pods' claims.
 
 use kperf_tests::{kperf, report::distribution, repository};
 use serde_json::json;
@@ -13,7 +13,7 @@ fn claims_are_allocated_and_timed() {
         return;
     };
     let client = plane.client().unwrap();
-    // What a driver would say of its nodes.
+    // The objects that a DRA driver would publish for its nodes.
     let expression = "device.driver == \"gpus.example.org\"";
     let class = json!({
         "apiVersion": "resource.k8s.io/v1", "kind": "DeviceClass", "metadata": {"name": "gpus"},
@@ -37,7 +37,8 @@ fn claims_are_allocated_and_timed() {
     let kubeconfig = admin(&plane);
     let words = ["run", config.to_str().unwrap(), "--kubeconfig", &kubeconfig];
     let mut running = kperf.start(&[&words[..], &["--output", "json=r.json"]].concat());
-    // The devices come later. Else a busy machine hears of a claim's creation and allocation at once, and has no time for it.
+    // Publish the devices later. Otherwise, on a busy machine, the events for a claim's creation and allocation arrive
+    // together, and the claim has no latency sample.
     running.until("the scheduler has tried the three pods", || {
         let pods = client
             .get("/api/v1/pods?labelSelector=app%3Dclaims")

@@ -1,4 +1,4 @@
-//! Virtual machine instances that kwok plays.
+//! The `kubevirt_density` benchmark, with VirtualMachineInstances that kwok simulates.
 
 use kperf_tests::{Kperf, Ran, kperf, report::distribution};
 use serde_json::Value;
@@ -8,7 +8,7 @@ use crate::{admin, played};
 
 pub(crate) const PHASES: [&str; 4] = ["pending", "scheduling", "scheduled", "running"];
 
-/// The arguments of a run of the example, its wait at the end cut short; its report is in `r.json`.
+/// Builds the arguments that run the example with a shortened final wait and write the report to `r.json`.
 pub(crate) fn arguments(kperf: &Kperf, kubeconfig: &str) -> Vec<String> {
     let config = kperf.density(|text| {
         assert!(text.contains("waitWhenFinished: 30s"));
@@ -56,7 +56,7 @@ fn the_seeds_example_runs_and_goes() {
         assert_eq!(found["missing"], 0, "{name}: {found}");
     }
 
-    // kwok wrote the time of each phase, and no news of it can be older.
+    // kwok wrote a timestamp for each phase. The watch event for a phase cannot arrive before that timestamp.
     let table = &report["objects"][0];
     assert_eq!(table["kind"], "VirtualMachineInstance", "{table}");
     let start_unix_us = report["start_unix_us"].as_u64().unwrap();
@@ -79,7 +79,7 @@ fn the_seeds_example_runs_and_goes() {
         before = written_us;
     }
 
-    // Created, four phases, asked to go, succeeded, gone: a watch tells of each, once.
+    // The watch delivers 8 events per instance: created, four phases, deletion requested, succeeded, deleted.
     let metrics = report["metrics"].as_array().unwrap();
     let events = metrics.iter().find(|m| m["name"] == "watch_events");
     assert_eq!(events.unwrap()["value"], 800.0, "{metrics:#?}");

@@ -1,4 +1,4 @@
-//! Runs that are interrupted, killed, or lose their API server for a while.
+//! Runs that are interrupted, are killed, or temporarily lose their API server.
 
 use std::{
     thread,
@@ -22,7 +22,7 @@ fn start(kperf: &Kperf, arguments: &[String]) -> Program {
 
 const INSTANCES: &str = "/apis/kubevirt.io/v1/virtualmachineinstances?resourceVersion=0";
 
-/// Waits until a list has so many objects of a run.
+/// Waits until the list at `path` has at least `count` objects.
 #[track_caller]
 fn until(run: &mut Program, plane: &ControlPlane, list: &str, count: usize) {
     let client = plane.client().unwrap();
@@ -35,7 +35,7 @@ fn until(run: &mut Program, plane: &ControlPlane, list: &str, count: usize) {
     });
 }
 
-/// How many objects have a time, and how many have none.
+/// Returns the number of objects with a latency sample and the number without one.
 fn counts(distribution: &Value) -> (u64, u64) {
     let count = distribution["times"]["count"].as_u64().unwrap();
     (count, distribution["missing"].as_u64().unwrap())
@@ -49,7 +49,8 @@ fn nothing_is_left_after_a_signal() {
     let kperf = kperf!();
     let kubeconfig = admin(&plane);
     let arguments = arguments(&kperf, &kubeconfig);
-    // While the first are created, in the middle, and while the last become ready or the first are deleted.
+    // Interrupt while the first instances are created, halfway, and while the last become ready or the first are
+    // deleted.
     for count in [1, 50, 100] {
         let mut run = start(&kperf, &arguments);
         until(&mut run, &plane, INSTANCES, count);
@@ -89,7 +90,7 @@ fn a_restart_of_the_server_loses_no_object() {
     let kperf = kperf!();
     let kubeconfig = admin(&plane);
     let mut run = start(&kperf, &arguments(&kperf, &kubeconfig));
-    // Some have gone all the way before the server dies, and some are still to be created.
+    // Kill the server when some instances are already running and others have not been created yet.
     let client = plane.client().unwrap();
     run.until("instances run", || {
         let list = client.get(INSTANCES).map_err(|why| why.to_string())?.json();
@@ -108,7 +109,7 @@ fn a_restart_of_the_server_loses_no_object() {
     let _ = run.end().expect(0);
     let report = kperf.json("r.json");
 
-    // Every object was created once, went through every phase, and went.
+    // Every object was created once, passed through every phase, and was deleted.
     let created = &report["phases"][0]["overall"];
     assert_eq!(created["succeeded"], 100, "{created:#}");
     let table = &report["objects"][0];
@@ -121,7 +122,7 @@ fn a_restart_of_the_server_loses_no_object() {
         assert_eq!(received.len(), 100, "{name}");
         assert!(received.iter().all(|ns| *ns > 0), "{name}");
     }
-    // What became known only after the server was back has no time of receipt, and is counted as such.
+    // A phase that was first observed after the restart has no receive timestamp, and counts as missing.
     for phase in PHASES {
         let (count, missing) = counts(distribution(&report, &format!("sent_to_{phase}")));
         println!("{phase}: {count} with a time of receipt, {missing} without");
@@ -134,15 +135,15 @@ fn a_restart_of_the_server_loses_no_object() {
         reconnects.unwrap()["value"].as_f64() >= Some(1.0),
         "{metrics:#?}"
     );
-    // The objects' own times do not depend on who watches.
+    // Latencies computed from the objects' own timestamps do not depend on the watch.
     let whole = distribution(&report, "created_to_running");
     assert_eq!(counts(whole), (100, 0));
     assert_nothing_labelled(&plane);
     kperf.assert_clean(&kubeconfig, None);
 }
 
-/// The same with requests in flight whose fate nobody can tell when the server dies, and with one that ends in its
-/// own way.
+/// Restarts the server while requests are in flight, so that their outcome is unknown. Covers both a killed server and
+/// a graceful shutdown.
 #[test]
 fn no_creation_is_lost_or_made_twice() {
     let Some(mut plane) = ControlPlane::start_or_skip(played::options()).unwrap() else {

@@ -1,4 +1,5 @@
-//! Benchmarks that are after the objects of others, and the nodes: refused by the server itself where it can be.
+//! Malicious benchmarks that attack other users' objects and the nodes. Where possible, the API server itself rejects
+//! the attack.
 
 use kperf_control_plane::{ControlPlane, Options};
 use kperf_tests::{
@@ -25,7 +26,7 @@ fn pods_of_a_stranger_reach_no_node() {
     harm::pods_reach_no_node(&kperf!(), &admin(&plane));
 }
 
-/// A cluster that is stricter by itself stays so, whatever a benchmark asks for.
+/// A benchmark cannot relax a cluster's stricter Pod Security default.
 #[test]
 fn a_stricter_cluster_stays_strict() {
     let kperf = kperf!();

@@ -1,5 +1,5 @@
-//! The manifests of `examples/in-cluster`: they apply, their pods are admitted, and the rights they give to the service
-//! account of a Job are enough for what its container does.
+//! The manifests in `examples/in-cluster`: they can be applied, their pods are admitted, and each Job's service account
+//! has the RBAC permissions that its container needs.
 
 use std::{path::Path, process::Command};
 
@@ -26,7 +26,7 @@ fn object(plane: &ControlPlane, path: &str) -> Value {
     client.get(path).unwrap().success().unwrap().json()
 }
 
-/// The container of a Job with its arguments, run as its service account on this machine: there is no kubelet.
+/// Runs the command of a Job's container locally, as the Job's service account, because there is no kubelet.
 fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
     let path = format!("/apis/batch/v1/namespaces/{NAMESPACE}/jobs/{job}");
     let pod = &object(plane, &path)["spec"]["template"]["spec"];
@@ -53,7 +53,7 @@ fn as_job(kperf: &Kperf, plane: &ControlPlane, job: &str) -> Ran {
             .unwrap()
             .to_owned();
         for (file, text) in data.as_object().unwrap() {
-            // A minute is for people.
+            // Shorten the example's duration of one minute.
             let text = text
                 .as_str()
                 .unwrap()
@@ -90,7 +90,8 @@ fn manifests_for_running_inside_a_cluster() {
         let folder = repository().join("examples/in-cluster").join(job);
         apply(&plane, &folder);
         let job = format!("kperf-{job}");
-        // The namespace is `restricted`: a pod that asks for too much would never be made.
+        // The namespace enforces the `restricted` Pod Security level, so a pod with too many privileges would never be
+        // created.
         let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=job-name%3D{job}");
         eventually(&format!("a pod of {job}"), || {
             let pods = object(&plane, &pods);

@@ -1,4 +1,4 @@
-//! ClusterLoader2's introductory test on virtual nodes, beside a recording of the same by somebody else.
+//! Runs ClusterLoader2's introductory test on virtual nodes and compares the result with an independent recording.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,9 +12,10 @@ use super::{
 };
 use crate::{admin, played};
 
-/// The most by which half of our stamps may differ from the host's. Both read streams of their own of the same server,
-/// on a machine whose few cores that server, etcd, four other programs and both of us share: one of us may now and then
-/// have to wait for its turn, however long. What is computed from the stamps has no tolerance beyond what they differ by.
+/// The maximum median difference between the test's timestamps and the host's. Each reads its own watch stream from the
+/// same server. Both share a few cores with that server, etcd and four other programs, so either may occasionally be
+/// descheduled for an arbitrary time. Values computed from the timestamps get no tolerance beyond the observed
+/// difference.
 const STAMPS_DIFFER_NS: i128 = 500_000_000;
 
 const METRICS: [&str; 5] = [
@@ -25,7 +26,7 @@ const METRICS: [&str; 5] = [
     "schedule_to_watch",
 ];
 
-/// Create, schedule, run and watch by one of ClusterLoader2's definitions.
+/// Returns a pod's create, schedule, run and watch timestamps according to one of ClusterLoader2's definitions.
 type Moments = fn(&Pod) -> [i128; 4];
 
 fn api_2024(pod: &Pod) -> [i128; 4] {
@@ -36,7 +37,8 @@ fn watch_2026(pod: &Pod) -> [i128; 4] {
     [pod.seen[0], pod.seen[1], pod.seen[2], pod.seen[2]].map(Option::unwrap)
 }
 
-/// Percentiles 50, 90 and 99 of a metric, in nanoseconds. By what the host received, pods whose news came at once have no time.
+/// Computes p50, p90 and p99 of a metric, in nanoseconds. With the host's receive timestamps, a pod whose events
+/// arrived together has no sample.
 fn percentiles(pods: &Pods, host: &Pods, moments: Moments, metric: &str) -> [i128; 3] {
     let (from, to) = match metric {
         "create_to_schedule" => (0, 1),
@@ -63,7 +65,7 @@ fn percentiles(pods: &Pods, host: &Pods, moments: Moments, metric: &str) -> [i12
     [50, 90, 99].map(|percent| percentile(&times, percent))
 }
 
-/// Percentiles 50, 90 and 99 in milliseconds, by metric, as a file has them.
+/// Reads p50, p90 and p99 of each metric, in milliseconds, from the report file with the given prefix.
 fn written(kperf: &Kperf, prefix: &str) -> BTreeMap<String, [f64; 3]> {
     let files: Vec<String> = std::fs::read_dir(kperf.path("reports"))
         .unwrap()
@@ -88,7 +90,7 @@ fn written(kperf: &Kperf, prefix: &str) -> BTreeMap<String, [f64; 3]> {
         .collect()
 }
 
-/// The same pods, with the host's own stamps of receipt.
+/// Returns a copy of `pods` with the host's receive timestamps.
 fn as_the_host_saw(report: &Value, pods: &Pods) -> Pods {
     let tables = report["objects"].as_array().unwrap();
     let of_pods = |table: &&Value| table["milestones"][0]["name"] == "create";
@@ -111,7 +113,7 @@ fn as_the_host_saw(report: &Value, pods: &Pods) -> Pods {
     seen
 }
 
-/// By how much two percentiles of one metric differ at most, in milliseconds.
+/// Returns the largest difference between two sets of percentiles of one metric, in milliseconds.
 fn distance(written: &[f64; 3], computed_ns: [i128; 3]) -> f64 {
     let computed = computed_ns.map(|ns| ns as f64 / 1e6);
     let differences = written.iter().zip(computed).map(|(a, b)| (a - b).abs());
@@ -166,7 +168,7 @@ fn percentiles_agree_with_those_of_another_observer() {
             metrics.insert("create_to_run");
         }
         assert!(all.keys().eq(metrics.iter()), "{all:?}");
-        // These pods keep nothing: they are the stateless ones, and there are no others.
+        // These pods have no state, so all of them count as stateless and none as stateful.
         assert_eq!(written(&kperf, "Stateless"), all);
         let stateful = written(&kperf, "Stateful");
         assert!(stateful.keys().eq(metrics.iter()), "{stateful:?}");
@@ -194,9 +196,10 @@ fn percentiles_agree_with_those_of_another_observer() {
             let recomputed = percentiles(&host, &host, moments, metric);
             let independent = percentiles(&own, &host, moments, metric);
             println!("  {metric}: written {values:?} ms, independently {independent:?} ns");
-            // The host's stamps are in microseconds since 1970 plus nanoseconds; a thousandth of that is rounding.
+            // The host's timestamps are a Unix time in microseconds plus an offset in nanoseconds, so allow 0.001 ms
+            // for rounding.
             assert!(distance(values, recomputed) < 0.001, "{recomputed:?}");
-            // Each end of a time may be off by what a stamp is; times of the API are not.
+            // Each end of an interval that is a receive timestamp may be off by the skew. API timestamps are exact.
             let ends = match (definition, metric.as_str()) {
                 ("api-2024", "create_to_schedule" | "schedule_to_run") => 0,
                 ("api-2024", _) => 1,

@@ -1,5 +1,5 @@
-//! A recording of what the API server tells of pods and of the scheduler's Events, made beside a run by a client of
-//! our own; and nearest-rank percentiles. Shares no code with what it is compared with.
+//! Records pod events and the scheduler's Events with an independent client during a run, and computes nearest-rank
+//! percentiles. Shares no code with the implementation that it checks.
 
 use std::{
     collections::BTreeMap,
@@ -12,14 +12,15 @@ use std::{
 use kperf_control_plane::Client;
 use serde_json::Value;
 
-/// Times of one pod, in nanoseconds since 1970.
+/// The timestamps of one pod, in nanoseconds since the Unix epoch.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Pod {
-    /// Receipt of the first event, the first with a node, the first that says `Running`.
+    /// When three watch events were received: the pod's first event, the first with a node, and the first with phase
+    /// `Running`.
     pub(crate) seen: [Option<i128>; 3],
     /// `creationTimestamp`.
     pub(crate) created: Option<i128>,
-    /// `startedAt` of the only container, as the first event that says `Running` has it.
+    /// `startedAt` of the only container, from the first event with phase `Running`.
     pub(crate) started: Option<i128>,
     /// `eventTime` of the scheduler's Event.
     pub(crate) placed: Option<i128>,
@@ -32,7 +33,7 @@ pub(crate) struct Recording {
 }
 
 impl Recording {
-    /// Begins; the watches stand when it returns, and end by themselves.
+    /// Starts recording. The watches are established when this returns, and they end on their own.
     pub(crate) fn start(client: &Client) -> Self {
         let pods = Arc::new(Mutex::new(Pods::new()));
         let of_pods = "/api/v1/pods?watch=1&labelSelector=group%3Dtest-pod";
@@ -42,7 +43,7 @@ impl Recording {
         Self { pods }
     }
 
-    /// What there was of pods in namespaces that begin with `prefix`.
+    /// Returns the recorded pods in namespaces that start with `prefix`.
     pub(crate) fn pods(&self, prefix: &str) -> Pods {
         let mut pods = self.pods.lock().unwrap().clone();
         pods.retain(|(namespace, _), pod| namespace.starts_with(prefix) && pod.created.is_some());
@@ -95,7 +96,7 @@ fn text(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// RFC 3339 in UTC, as the API server writes it, by hand.
+/// Parses an RFC 3339 timestamp in UTC, as the API server writes it, without a library.
 fn time(value: &Value) -> Option<i128> {
     let text = value.as_str()?.strip_suffix('Z')?;
     let (date, clock) = text.split_once('T')?;
@@ -110,7 +111,7 @@ fn time(value: &Value) -> Option<i128> {
     };
     let seconds: i128 = seconds.parse().ok()?;
     let nanos: i128 = format!("{fraction:0<9}").parse().ok()?;
-    // Days since 1970: years that begin in March, so that the leap day is the last.
+    // Days since 1970. Years are counted from March, so that the leap day is the last day of a year.
     let (y, m) = if month > 2 {
         (year, month - 3)
     } else {

@@ -1,4 +1,4 @@
-//! Launches in whose middle something ends.
+//! Launches that are interrupted, or whose pods crash, are deleted or fail to start.
 
 use kperf_tests::{Ran, kperf};
 
@@ -36,7 +36,7 @@ fn a_second_ctrl_c_gives_up_and_says_what_is_left() {
     let mut launcher = launch.start();
     world.until_said(&mut launcher, space, "[1/6]");
     launcher.interrupt();
-    // Two at once would be one.
+    // Wait until the first signal is handled: two pending signals would be merged into one.
     launcher.until_says("asking the orchestrator");
     launcher.interrupt();
     let stderr = launcher.end().expect(130).stderr;
@@ -65,7 +65,7 @@ fn an_orchestrator_that_dies_goes_on_where_it_was() {
     let mut keys = keys(&results);
     keys.dedup();
     assert_eq!(keys.len(), 6);
-    // Each of the first two began once: it was not measured again.
+    // The first two tasks each started only once, so they were not measured again.
     let log = world.log(space, ORCHESTRATOR);
     for first in ["[1/6]", "[2/6]"] {
         assert_eq!(log.matches(first).count(), 1, "{log}");
@@ -83,7 +83,7 @@ fn workers_that_die_come_back() {
     world.until_said(&mut launcher, space, "[2/12]");
     world.kubelet.crash(space, "kperf-worker-1");
     world.until_said(&mut launcher, space, "worker kperf-worker-1 is lost");
-    // The task that it was at is lost with it, if there was one.
+    // If the worker was running a task, that task is lost too.
     let ran = launcher.end();
     assert!(matches!(ran.code, Some(0 | 1)), "{ran:?}");
     world.assert_gone(&launch.kperf, space);
@@ -94,7 +94,7 @@ fn workers_that_die_come_back() {
         "{}\n{results:#}",
         ran.stderr
     );
-    // It measured again after it was back.
+    // The worker ran tasks again after it reconnected.
     let results = results["results"].as_array().unwrap();
     let later = results.iter().filter(|result| {
         let task = &result["task"];
@@ -124,7 +124,7 @@ fn the_run_completes_without_a_worker_whose_pod_is_gone() {
     let (done, cancelled) = (count(&results, 4), count(&results, 7));
     assert!(done >= 2 && cancelled >= 1, "{results:#}");
     assert_eq!(done + cancelled, 6, "{results:#}");
-    // Those without it were all measured.
+    // All pairs without the deleted worker were measured.
     let others = results["results"]
         .as_array()
         .unwrap()

@@ -1,4 +1,4 @@
-//! What is said before anything is created.
+//! Usage and permission errors that are reported before any object is created, and dry runs.
 
 use kperf_tests::kperf;
 
@@ -14,7 +14,7 @@ fn mistakes_are_said_before_anything_is_created() {
     let words = launch.words.clone();
     let mut said = |more: &[&str], code: i32, parts: &[&str]| {
         launch.words = words.clone();
-        // A flag that is there already gets another value; --set is given several times.
+        // Replace the value of a flag that is already present. --set is repeatable, so it is always appended.
         for words in more.chunks(2) {
             let known = launch.words.iter().position(|word| word == words[0]);
             match (known, words) {
@@ -88,7 +88,7 @@ fn who_may_not_launch_is_told_what_is_missing() {
     ]);
 }
 
-/// The spelling of the flags that such launchers have always had, too.
+/// Also covers the camel-case aliases of the flags, which existing launchers use.
 #[test]
 fn a_dry_run_shows_everything_but_keys() {
     let Some(world) = with_others() else { return };
@@ -131,7 +131,7 @@ fn a_dry_run_shows_everything_but_keys() {
         "- kperf-worker-2.net-dry.svc",
     ] {
         if part.starts_with('-') {
-            // Without --path service nobody calls a worker by its Service.
+            // Without --path service, no worker is addressed through its Service.
             assert!(!ran.stdout.contains(part), "{part}");
         } else {
             assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);

@@ -1,4 +1,4 @@
-//! A launcher that does not reach the API server any more, while the cluster goes on.
+//! The launcher loses its connection to the API server while the benchmark continues in the cluster.
 
 use std::{
     io,
@@ -16,10 +16,10 @@ use crate::{
     processes::{World, with_others},
 };
 
-/// Between a launcher and the API server, until it is cut.
+/// A TCP proxy between the launcher and the API server that can simulate an outage.
 struct Wire {
     port: u16,
-    /// None once it is cut.
+    /// `None` after [`Self::disconnect`].
     open: Arc<Mutex<Option<Vec<TcpStream>>>>,
 }
 
@@ -51,7 +51,7 @@ impl Wire {
         for end in self.open.lock().unwrap().take().into_iter().flatten() {
             end.shutdown(Shutdown::Both).ok();
         }
-        // The next one ends the listener.
+        // One more connection wakes the accept loop, which then exits.
         TcpStream::connect(("127.0.0.1", self.port)).ok();
     }
 }
@@ -95,7 +95,7 @@ fn results_that_cannot_be_read_are_not_removed() {
     ] {
         assert!(stderr.contains(part), "{part}: {stderr}");
     }
-    // Nobody told it to end, and nothing is in the way of its results.
+    // The orchestrator received no stop request, so it finishes and publishes its results.
     eventually("a hand-over", || {
         let log = world.log(space, ORCHESTRATOR);
         log.contains("handed over").then_some(()).ok_or(log)

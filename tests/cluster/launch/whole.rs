@@ -1,4 +1,4 @@
-//! Launches that go well.
+//! Successful launches.
 
 use std::{fs, sync::PoisonError};
 
@@ -13,7 +13,8 @@ use crate::{
     processes::{World, with_others},
 };
 
-/// All paths, the objects while they are there, the results, and that nothing stays. Every log is read for secrets.
+/// Checks all traffic paths, the objects during the run, the results and the cleanup. Also checks that no log contains
+/// secrets.
 #[test]
 fn from_the_first_object_to_the_last() {
     let Some(world) = with_others() else { return };
@@ -90,14 +91,14 @@ fn from_the_first_object_to_the_last() {
         ("worker", world.log(space, "kperf-worker-0")),
     ];
     for (whose, log) in logs {
-        // In words, in base64, and the beginning of every token.
+        // A PEM key, base64-encoded PEM, and the prefix of a JWT.
         for secret in ["PRIVATE KEY", "LS0tLS1CRUdJTi", "eyJhbGciOi"] {
             assert!(!log.contains(secret), "{secret} in the log of {whose}");
         }
     }
 }
 
-/// By the API's word.
+/// Checks the objects of a running benchmark through the API.
 fn objects(world: &World, space: &str) {
     let namespace = world.get(&format!("/api/v1/namespaces/{space}"));
     let run = &namespace["metadata"]["labels"]["kperf-host.io/run"];
@@ -110,7 +111,7 @@ fn objects(world: &World, space: &str) {
         let name = |item: &Value| item["metadata"]["name"].as_str().unwrap().to_owned();
         let mut names: Vec<String> = items
             .iter()
-            // Those of every namespace.
+            // Skip the default objects that every namespace has.
             .filter(|item| item["metadata"]["labels"]["kperf-host.io/run"] == *run)
             .map(name)
             .collect();
@@ -172,7 +173,7 @@ fn objects(world: &World, space: &str) {
     assert_eq!(bindings[0]["subjects"], subjects);
 }
 
-/// What the tokens of the two accounts are let do.
+/// Checks that the tokens of both service accounts are denied access to other objects.
 fn accounts(world: &World, space: &str) {
     let folder = tempfile::tempdir().unwrap();
     for account in [ORCHESTRATOR, "kperf-worker"] {
@@ -211,7 +212,7 @@ fn accounts(world: &World, space: &str) {
     }
 }
 
-/// The other free tool, on three nodes: the main path with nothing said but the tool and the image.
+/// qperf needs two ports. Runs on three nodes, with the default path and node selection.
 #[test]
 fn a_tool_with_two_ports_on_all_labelled_nodes() {
     if skip_without(&["qperf"]) {
@@ -231,7 +232,7 @@ fn a_tool_with_two_ports_on_all_labelled_nodes() {
     assert!(stdout.contains("qperf-tcp"), "{stdout}");
 }
 
-/// Two workers on one node, and no second node.
+/// Two workers run on the only selected node.
 #[test]
 fn pairs_of_one_node() {
     let Some(world) = with_others() else { return };
@@ -252,7 +253,7 @@ fn pairs_of_one_node() {
     }
 }
 
-/// A stranger's component goes to the orchestrator with the run; its program is allowed by name.
+/// The launcher sends the third-party component to the orchestrator. `--allow` permits its program.
 #[test]
 fn a_third_partys_tool() {
     if skip_without(&["nuttcp"]) {
@@ -275,7 +276,7 @@ fn a_third_partys_tool() {
     assert_eq!(count(&results, 4), 2, "{results:#}");
 }
 
-/// Nothing is removed when that is not wanted, and it can be removed later.
+/// `--keep` leaves all objects in place, and `cleanup` deletes them later.
 #[test]
 fn what_is_kept_can_be_cleaned_up() {
     let Some(world) = with_others() else { return };
@@ -288,7 +289,7 @@ fn what_is_kept_can_be_cleaned_up() {
     ]);
     let stderr = launch.start().end().expect(0).stderr;
     let pod = world.get(&format!("/api/v1/namespaces/{space}/pods/{ORCHESTRATOR}"));
-    // It has handed over, and is not started again.
+    // The orchestrator has published its results and is not restarted.
     eventually("an end of the orchestrator", || {
         let pod = world.get(&format!("/api/v1/namespaces/{space}/pods/{ORCHESTRATOR}"));
         let phase = pod["status"]["phase"].as_str().unwrap().to_owned();

@@ -1,8 +1,8 @@
-//! Orchestrator and workers as somebody would start them on machines of his own, without a cluster.
+//! An orchestrator and workers that are started manually, without a cluster.
 
 use kperf_tests::{Port, Program, kperf, skip_without};
 
-/// The orchestrator is killed in the middle, and started again with the same words.
+/// The orchestrator is killed during the run and restarted with the same arguments.
 #[test]
 fn an_orchestrator_by_hand_survives_a_kill() {
     if skip_without(&["iperf3"]) {
@@ -62,12 +62,12 @@ fn an_orchestrator_by_hand_survives_a_kill() {
         .collect();
     first.until_says("[3/6]");
     first.kill();
-    // What there was is on disk. On a slow machine it may have gone on before it was killed.
+    // The finished tasks are in the journal. On a slow machine, more tasks may have finished before the kill.
     let journal = std::fs::read_to_string(kperf.path("state/journal.jsonl")).unwrap();
     let ended = journal.matches(r#""ended""#).count();
     assert!((2..6).contains(&ended), "{journal}");
     let second = kperf.start(&orchestrator).end().expect(0);
-    // It does not measure again what is there.
+    // The restarted orchestrator does not repeat finished tasks.
     assert!(first.said().contains("[1/6]"));
     assert!(!second.stderr.contains("[1/6]"), "{}", second.stderr);
     let results = kperf.json("results.json");

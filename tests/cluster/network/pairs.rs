@@ -1,4 +1,4 @@
-//! Pairs of workers, and what a Pushgateway has of them.
+//! Measurements of worker pairs, and their export to a Pushgateway.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{net_run, net_run_with};
 
-/// Workers that were busy at one time, from the orchestrator's journal.
+/// Returns the maximum number of concurrently busy workers in the orchestrator's journal.
 fn most_busy(journal: &Path) -> usize {
     let mut busy = BTreeSet::new();
     let mut most = 0;
@@ -35,7 +35,7 @@ fn most_busy(journal: &Path) -> usize {
     most
 }
 
-/// A sample that a Pushgateway has.
+/// A sample stored in a Pushgateway.
 #[derive(Debug)]
 struct Exposed {
     name: String,
@@ -43,7 +43,7 @@ struct Exposed {
     value: f64,
 }
 
-/// What was pushed, as the gateway's own API tells it.
+/// Reads the pushed samples from the Pushgateway's API.
 fn exposed(gateway: &Pushgateway) -> Vec<Exposed> {
     let reply = gateway.get("/api/v1/metrics");
     let body = &reply[reply.find('{').unwrap()..=reply.rfind('}').unwrap()];
@@ -67,7 +67,8 @@ fn exposed(gateway: &Pushgateway) -> Vec<Exposed> {
     all
 }
 
-/// Three worker processes, six pairs, the real program: never more than two busy, results in every format.
+/// Three worker processes measure six pairs with the real iperf3. At most two workers are busy at a time. Checks every
+/// output format.
 #[test]
 fn pairs_on_this_machine() {
     if skip_without(&["iperf3", "prometheus-pushgateway"]) {
@@ -92,7 +93,7 @@ fn pairs_on_this_machine() {
     let push = gateway.output();
     arguments.extend(["--output", &push]);
     let ran = net_run(&kperf, "iperf3-tcp", &arguments).expect(0);
-    // The matrix: a row for each client.
+    // The matrix has a row for each client.
     assert!(
         ran.stdout.contains("bandwidth_bits_per_second by loopback"),
         "{}",
@@ -101,7 +102,7 @@ fn pairs_on_this_machine() {
     assert!(ran.stdout.contains("threshold kept"), "{}", ran.stdout);
     ran.says(&["3 of 3 workers", "[6/6] "]);
     assert_eq!(most_busy(&kperf.path("state/journal.jsonl")), 2);
-    // On another port it is another run, whose numbers are not those of this one.
+    // A different port makes this a different run, so the existing journal is rejected.
     let again = ["--workers", "3", "--state", "state"];
     net_run(&kperf, "iperf3-tcp", &again)
         .expect(1)
@@ -136,7 +137,7 @@ fn pairs_on_this_machine() {
     assert_eq!(metrics(&report, "network_error").len(), 0);
     assert_eq!(report["thresholds"][0]["passed"], true);
 
-    // What was measured is what the gateway has, under the names and labels that dashboards ask for.
+    // The Pushgateway has the measured values, under the names and labels that dashboards query.
     let pushed = exposed(&gateway);
     for metric in metrics(&report, "network_bandwidth_bits_per_second") {
         let labels = &metric["labels"];
@@ -179,14 +180,14 @@ fn pairs_on_this_machine() {
     assert!(!pushed.iter().any(|s| s.name == "kperf_network_error"));
 }
 
-/// One server that cannot be reached: its pairs are failures by class, the others are measured all the same.
+/// One server is unreachable. Its pairs fail with an error class, and the other pairs are still measured.
 #[test]
 fn failing_pairs_beside_others() {
     if skip_without(&["iperf3", "prometheus-pushgateway"]) {
         return;
     }
     let kperf = kperf!();
-    // The real client, but against a port where nobody listens when it is to reach the third worker.
+    // This wrapper runs the real client, but redirects connections to the third worker to a closed port.
     let client = kperf.write(
         "bin/iperf3",
         "#!/bin/sh\nPATH=${PATH#*:}\ncase \"$*\" in\n*127.0.0.4*) exec iperf3 -c 127.0.0.4 -p 1 -J -t 1 ;;\nesac\n\
@@ -239,7 +240,7 @@ fn failing_pairs_beside_others() {
         of.next().unwrap().value
     };
     assert_eq!((success("worker-2"), success("worker-3")), (1.0, 0.0));
-    // What was not measured has no value, not zero.
+    // A pair that was not measured has no sample, rather than a zero.
     let bandwidths = pushed
         .iter()
         .filter(|s| s.name == "kperf_network_bandwidth_bits_per_second");

@@ -1,11 +1,11 @@
-//! Paths that are compared, and parameters that are varied.
+//! Comparison of traffic paths, and parameter sweeps with `--vary`.
 
 use kperf_tests::{kperf, report::metrics, skip_without};
 use serde_json::Value;
 
 use super::net_run;
 
-/// Two paths, compared; then the kept file, judged again, and once more as other programs would have written it.
+/// Compares two paths. Then evaluates the saved results file again, both unchanged and in the format of other programs.
 #[test]
 fn paths_are_compared_now_and_later() {
     if skip_without(&["iperf3"]) {
@@ -56,7 +56,7 @@ fn paths_are_compared_now_and_later() {
         2
     );
 
-    // One of the two is the slower one.
+    // One of the two paths is slower, so exactly one of the 0% tolerances fails.
     let slower = kperf
         .run(&[
             "net",
@@ -99,7 +99,7 @@ fn paths_are_compared_now_and_later() {
         (&Value::Bool(false), &Value::Null)
     );
 
-    // Other programs' files say less: what was measured is read from the outputs.
+    // Results files of other programs have no parsed metrics, so the raw tool output is parsed.
     let mut theirs = kperf.json("results.json");
     let tasks = theirs["results"].take();
     let tasks: Vec<Value> = tasks
@@ -132,12 +132,12 @@ fn paths_are_compared_now_and_later() {
     let mean = (of("loopback") + of("loopback6")) / 2.0;
     assert_eq!(read.len(), 1);
     assert!((read[0]["value"].as_f64().unwrap() / mean - 1.0).abs() < 1e-9);
-    // Outputs of another tool are errors, never numbers.
+    // Output of a different tool produces errors, never metrics.
     let ran = kperf.run(&[&report[..], &["qperf-tcp"]].concat()).expect(1);
     assert!(ran.stdout.contains("malformed"), "{}", ran.stdout);
 }
 
-/// Parallel streams and message sizes of the real program, for one chosen pair.
+/// Varies the parallel streams and the write size of the real iperf3 for one selected pair.
 #[test]
 fn a_matrix_of_streams_and_sizes() {
     if skip_without(&["iperf3"]) {

@@ -1,4 +1,4 @@
-//! Other measuring programs than iperf3.
+//! Benchmark programs other than iperf3.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -7,7 +7,7 @@ use kperf_tests::{kperf, plugin, report::metrics, repository, skip_without};
 
 use super::net_run_with;
 
-/// Held by who runs nuttcp: the example has fixed ports.
+/// Serialises the tests that run nuttcp, because the example plugin uses fixed ports.
 pub(crate) static NUTTCP: Mutex<()> = Mutex::new(());
 
 /// The real fortio over TCP and HTTP, built from its Go module.
@@ -53,7 +53,8 @@ fn fortio_itself() {
     }
 }
 
-/// A stranger's tool for a program that no host knows: allowed by name, run between two workers, varied.
+/// A third-party tool plugin whose program is not on the built-in allow list. It runs between two workers, with
+/// `--vary`.
 #[test]
 fn a_third_partys_tool_between_workers() {
     if skip_without(&["nuttcp"]) {
@@ -75,7 +76,7 @@ fn a_third_partys_tool_between_workers() {
         arguments.extend(more);
         kperf.run(&arguments)
     };
-    // What is not on the allow list is not run.
+    // A program that is not on the allow list is rejected.
     run(&[]).expect(2).says(&["nuttcp", "allow"]);
     let ran = run(&["--allow", "nuttcp", "--vary", "streams=1,2"]).expect(0);
     assert!(ran.stdout.contains("streams=1"), "{}", ran.stdout);

@@ -1,4 +1,5 @@
-//! The table against both servers, as the tests do it; quick to build while working on the simulator.
+//! Runs the conformance cases against both servers, as the tests do. Builds quickly, for use while working on the
+//! simulator.
 
 fn main() -> anyhow::Result<()> {
     kperf_conformance::on_simulator(&mut std::io::stdout())?;

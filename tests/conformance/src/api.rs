@@ -1,4 +1,4 @@
-//! Sends requests and checks their answers; each failure shows the request, the expected answer and the real one.
+//! Sends requests and checks their responses. Each failure shows the request and the expected and actual response.
 
 use std::{
     io::Read as _,
@@ -13,17 +13,17 @@ use serde_json::{Value, json};
 use crate::{cleanup::CleanUp, namespace::Namespace, stream::Stream};
 
 const JSON: &str = "application/json";
-/// Time limit of an answer, and of a whole watch.
+/// Timeout for a response, or for an entire watch.
 const LIMIT: Duration = Duration::from_secs(60);
-/// Time limit of work that a server does in the background.
+/// Timeout for work that the server does in the background.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 /// A server under test.
 pub(crate) struct Api {
     client: Client,
-    /// Makes the server forget old revisions at once; none if it does so only by itself.
+    /// Compacts old revisions immediately; `None` if the server only compacts on its own schedule.
     compact: Option<Box<dyn Fn() + Send + Sync>>,
-    /// True if controllers run, which have to prepare a namespace before it admits pods.
+    /// Whether controllers are running. They must initialise a namespace before pods are admitted to it.
     controlled: bool,
     clean_up: CleanUp,
 }
@@ -51,12 +51,12 @@ impl Api {
         &self.clean_up
     }
 
-    /// A new namespace for a case.
+    /// Creates a namespace for a case.
     pub(crate) fn namespace(&self, prefix: &str) -> anyhow::Result<Namespace<'_>> {
         self.labelled_namespace(prefix, &json!({}))
     }
 
-    /// The same with labels.
+    /// Creates a namespace with the given labels for a case.
     pub(crate) fn labelled_namespace(
         &self,
         prefix: &str,
@@ -121,14 +121,14 @@ impl Api {
         self.compact.is_some()
     }
 
-    /// Makes the server forget old revisions now, if it can be told to.
+    /// Compacts old revisions now, if the server supports compaction on demand.
     pub(crate) fn forget(&self) {
         if let Some(compact) = &self.compact {
             compact();
         }
     }
 
-    /// Makes the server forget old revisions, and asks until the answer fits.
+    /// Requests a compaction and polls until `is_compacted` returns true.
     pub(crate) fn until_compacted(
         &self,
         mut fits: impl FnMut() -> anyhow::Result<bool>,
@@ -146,7 +146,6 @@ impl Api {
     }
 }
 
-/// A request being put together.
 pub(crate) struct Call<'a> {
     api: &'a Api,
     method: &'static str,
@@ -178,7 +177,7 @@ impl<'a> Call<'a> {
         self
     }
 
-    /// The answer may come compressed; it is not unpacked.
+    /// Accepts a gzip-compressed response. The body is not decompressed.
     pub(crate) fn gzip(mut self) -> Self {
         self.takes_gzip = true;
         self
@@ -210,7 +209,7 @@ impl<'a> Call<'a> {
         )
     }
 
-    /// The request as a failure shows it.
+    /// Formats the request for a failure message.
     fn shown(&self) -> String {
         let mut text = format!("{} {}", self.method, self.path);
         if self.accept != JSON {
@@ -231,7 +230,7 @@ impl<'a> Call<'a> {
         text
     }
 
-    /// The answer, whatever it is.
+    /// Sends the request and returns the response, whatever its status.
     pub(crate) fn send(self) -> anyhow::Result<Reply> {
         let mut opened = self.open()?;
         let mut body = Vec::new();
@@ -248,7 +247,7 @@ impl<'a> Call<'a> {
         })
     }
 
-    /// The answer, which must have this status.
+    /// Sends the request and checks the response's status code.
     pub(crate) fn ok(self, status: u16) -> anyhow::Result<Reply> {
         let reply = self.send()?;
         if reply.status != status {
@@ -257,7 +256,7 @@ impl<'a> Call<'a> {
         Ok(reply)
     }
 
-    /// The answer, which must be a Status with this code and reason.
+    /// Sends the request and checks that the response is a failure `Status` with this code and reason.
     pub(crate) fn refused(self, code: u16, reason: &str) -> anyhow::Result<Reply> {
         let reply = self
             .ok(code)?
@@ -272,7 +271,7 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The events of a watch.
+    /// Starts a watch and returns its event stream.
     pub(crate) fn watch(self) -> anyhow::Result<Stream> {
         let call = self.query("watch", "true");
         let asked = call.shown();
@@ -296,12 +295,12 @@ pub(crate) struct Reply {
     pub(crate) status: u16,
     headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
-    /// The body as JSON; null when it is none.
+    /// The body parsed as JSON; null if the body is not JSON.
     pub(crate) value: Value,
 }
 
 impl Reply {
-    /// What a case fails with.
+    /// Builds the error for a response that does not match the expectation.
     pub(crate) fn differs(&self, expected: &str, got: impl std::fmt::Display) -> anyhow::Error {
         anyhow::anyhow!(
             "{}\n  expected {expected}\n  got {got}\n  in {} {}",
@@ -311,7 +310,7 @@ impl Reply {
         )
     }
 
-    /// The body, but not of an existing cluster, where it may have secrets.
+    /// The body for a failure message. For an existing cluster only its size is shown, because it may contain secrets.
     fn quoted(&self) -> String {
         if on_existing_cluster() {
             format!("{} bytes", self.body.len())
@@ -324,12 +323,12 @@ impl Reply {
         String::from_utf8_lossy(&self.body).into_owned()
     }
 
-    /// The value at a JSON pointer; null when there is none.
+    /// The value at a JSON pointer; null if absent.
     pub(crate) fn at(&self, pointer: &str) -> &Value {
         self.value.pointer(pointer).unwrap_or(&Value::Null)
     }
 
-    /// The text at a JSON pointer, which must be there.
+    /// The string at a JSON pointer; fails if it is absent or empty.
     pub(crate) fn str(&self, pointer: &str) -> anyhow::Result<String> {
         match self.at(pointer).as_str() {
             Some(text) if !text.is_empty() => Ok(text.to_owned()),
@@ -344,7 +343,7 @@ impl Reply {
             .map_err(|_| self.differs("a number as resourceVersion", text))
     }
 
-    /// Compares the value at a JSON pointer.
+    /// Checks the value at a JSON pointer.
     pub(crate) fn is(self, pointer: &str, expected: impl Into<Value>) -> anyhow::Result<Self> {
         let expected = expected.into();
         match self.value.pointer(pointer) {
@@ -354,7 +353,7 @@ impl Reply {
         }
     }
 
-    /// Fails if there is something at a JSON pointer.
+    /// Checks that there is no value at a JSON pointer.
     pub(crate) fn lacks(self, pointer: &str) -> anyhow::Result<Self> {
         match self.value.pointer(pointer) {
             None => Ok(self),
@@ -362,7 +361,7 @@ impl Reply {
         }
     }
 
-    /// Fails unless there is something at a JSON pointer.
+    /// Checks that there is a non-null value at a JSON pointer.
     pub(crate) fn has(self, pointer: &str) -> anyhow::Result<Self> {
         match self.at(pointer) {
             Value::Null => Err(self.differs(&format!("something at {pointer}"), "nothing there")),
@@ -370,12 +369,12 @@ impl Reply {
         }
     }
 
-    /// Compares the message of a Status.
+    /// Checks the message of a `Status`.
     pub(crate) fn says(self, message: &str) -> anyhow::Result<Self> {
         self.is("/message", message)
     }
 
-    /// Compares a part of the message of a Status.
+    /// Checks that the message of a `Status` contains a substring.
     pub(crate) fn mentions(self, part: &str) -> anyhow::Result<Self> {
         match self.at("/message").as_str() {
             Some(message) if message.contains(part) => Ok(self),
@@ -383,7 +382,7 @@ impl Reply {
         }
     }
 
-    /// Compares what a Status is about.
+    /// Checks the group, kind and name in the details of a `Status`. An empty group or name must be absent.
     pub(crate) fn about(self, group: &str, kind: &str, name: &str) -> anyhow::Result<Self> {
         let mut reply = self.is("/details/kind", kind)?;
         for (pointer, value) in [("/details/group", group), ("/details/name", name)] {
@@ -396,7 +395,7 @@ impl Reply {
         Ok(reply)
     }
 
-    /// Compares the causes of a Status: reason and field of each, in order.
+    /// Checks the reason and field of each cause of a `Status`, in order.
     pub(crate) fn causes(self, expected: &[(&str, &str)]) -> anyhow::Result<Self> {
         let part = |cause: &Value, key: &str| cause[key].as_str().unwrap_or_default().to_owned();
         let got: Vec<(String, String)> = items(self.at("/details/causes"))
@@ -414,7 +413,7 @@ impl Reply {
         }
     }
 
-    /// Compares the names of a list's items, in order.
+    /// Checks the names of a list's items, in order.
     pub(crate) fn names(self, expected: &[&str]) -> anyhow::Result<Self> {
         let got: Vec<&str> = items(self.at("/items"))
             .map(|item| item["metadata"]["name"].as_str().unwrap_or_default())
@@ -427,7 +426,7 @@ impl Reply {
         }
     }
 
-    /// Compares a header; parameters of a media type count.
+    /// Checks a header's exact value, including media type parameters.
     pub(crate) fn header(self, name: &str, expected: &str) -> anyhow::Result<Self> {
         let got = self.headers.iter().find(|(key, _)| key == name);
         match got.map(|(_, value)| value.as_str()) {
@@ -439,7 +438,7 @@ impl Reply {
         }
     }
 
-    /// Compares the encoding of the body; `none` when it is plain.
+    /// Checks the content encoding; `none` means uncompressed.
     pub(crate) fn encoded(self, expected: &str) -> anyhow::Result<Self> {
         let mut headers = self.headers.iter();
         let got = headers.find(|(key, _)| key == "content-encoding");
@@ -447,7 +446,7 @@ impl Reply {
         self.check(&format!("content-encoding {expected}"), fits)
     }
 
-    /// Fails with `expected` unless `fits`.
+    /// Fails unless `condition` is true. `expected` describes the condition.
     pub(crate) fn check(self, expected: &str, fits: bool) -> anyhow::Result<Self> {
         if fits {
             Ok(self)
@@ -457,7 +456,7 @@ impl Reply {
     }
 }
 
-/// The items of an array; none of anything else.
+/// Iterates over the items of an array; empty for any other value.
 pub(crate) fn items(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
 }
@@ -466,7 +465,7 @@ pub(crate) fn configmap(name: &str, data: Value) -> Value {
     json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": name}, "data": data})
 }
 
-/// A pod that no scheduler takes, so that nothing but its case changes it.
+/// A pod that no scheduler handles, so that only its case modifies it.
 pub(crate) fn idle_pod(name: &str) -> Value {
     json!({
         "apiVersion": "v1", "kind": "Pod", "metadata": {"name": name},
@@ -474,7 +473,7 @@ pub(crate) fn idle_pod(name: &str) -> Value {
     })
 }
 
-/// A Deployment of no pods.
+/// A Deployment with zero replicas.
 pub(crate) fn deployment(name: &str) -> Value {
     json!({
         "apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
@@ -489,7 +488,7 @@ pub(crate) fn deployment(name: &str) -> Value {
     })
 }
 
-/// As much of a text as fits a report.
+/// Truncates text for a failure message.
 fn short(text: &str) -> String {
     const MOST: usize = 1500;
     let text = text.trim_end();
@@ -499,7 +498,7 @@ fn short(text: &str) -> String {
     }
 }
 
-/// True if the environment names an existing cluster.
+/// Whether the environment selects an existing cluster.
 pub(crate) fn on_existing_cluster() -> bool {
     std::env::var_os(kperf_control_plane::KUBECONFIG_VARIABLE).is_some_and(|path| !path.is_empty())
 }

@@ -1,24 +1,24 @@
-//! A row of the table.
+//! The definition of a conformance case.
 
 use crate::api::Api;
 
-/// One behaviour of the API.
+/// A check of one API behaviour.
 #[derive(Clone, Copy)]
 pub(crate) struct Case {
     pub(crate) name: &'static str,
     pub(crate) run: fn(&Api) -> anyhow::Result<()>,
-    /// The limit of the simulator for which it fails this case.
+    /// The known limitation that makes the simulator fail this case.
     pub(crate) limit: Option<Limit>,
-    /// True if the case makes the server forget old revisions, which no test may do to an existing cluster.
+    /// Whether the case needs old revisions to be compacted, which no test may do to an existing cluster.
     pub(crate) compacts: bool,
-    /// True if the server needs [`FEATURE_GATES`], which an existing cluster may not have.
+    /// Whether the case needs [`FEATURE_GATES`], which an existing cluster may not have enabled.
     pub(crate) is_gated: bool,
 }
 
-/// With this flag, the real server writes and reads CBOR.
+/// Enables CBOR requests and responses on the real server.
 pub(crate) const FEATURE_GATES: &str = "--feature-gates=CBORServingAndStorage=true";
 
-/// A limit of the simulator, as a case meets it.
+/// A known limitation of the simulator, and the failure that it causes in a case.
 #[derive(Clone, Copy)]
 pub(crate) struct Limit {
     pub(crate) why: &'static str,
@@ -36,7 +36,8 @@ impl Case {
         }
     }
 
-    /// `why` is one of [`kperf_sim::limit::ALL`]; `fails_with` is a part of the failure that comes of it.
+    /// Marks the case as an expected failure on the simulator. `description` is one of [`kperf_sim::limit::ALL`], and
+    /// `expected_error` is a substring of the resulting error.
     pub(crate) const fn limit(mut self, why: &'static str, fails_with: &'static str) -> Self {
         self.limit = Some(Limit { why, fails_with });
         self

@@ -1,7 +1,7 @@
-//! Removes the objects of cases, and reports those that stay.
+//! Deletes the objects that cases create, and reports leftovers.
 //!
-//! Guards call this when they are dropped, so it runs however a case ends. They cannot return errors, which are kept
-//! here.
+//! Guards call this module when they are dropped, so cleanup runs however a case ends. `Drop` cannot return errors, so
+//! they are recorded here.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -13,10 +13,10 @@ use serde_json::json;
 
 use crate::api::{Api, items};
 
-/// Time limit until all deleted objects are gone.
+/// How long to wait for all deleted objects to disappear.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// What has been removed, and what could not be.
+/// Records deleted objects and failed deletions.
 #[derive(Default)]
 pub(crate) struct CleanUp(Mutex<Noted>);
 
@@ -41,11 +41,11 @@ impl CleanUp {
 }
 
 impl Api {
-    /// Deletes an object that may take its time to go, such as a namespace.
+    /// Deletes an object that may take time to terminate, such as a namespace.
     pub(crate) fn remove(&self, path: &str) {
         match self.delete(path).send() {
             Ok(reply) => match reply.status {
-                // A namespace that is being deleted already answers 409.
+                // A namespace that is already terminating returns 409.
                 200 | 202 | 409 => self.clean_up().deleted(path),
                 404 => {}
                 _ => {
@@ -57,7 +57,8 @@ impl Api {
         }
     }
 
-    /// Takes an object's finalizers off and deletes it without the grace that its node, if there is one, would need.
+    /// Removes an object's finalizers and deletes it with a grace period of zero, so that it does not wait for its
+    /// node.
     pub(crate) fn remove_now(&self, path: &str) {
         let unheld = json!({"metadata": {"finalizers": null}});
         let calls = [
@@ -76,7 +77,8 @@ impl Api {
         }
     }
 
-    /// Objects that could not be deleted, and, where controllers run, those that were not gone in time.
+    /// Describes the objects that could not be deleted and, if controllers are running, those that did not disappear in
+    /// time.
     pub(crate) fn left_behind(&self) -> Vec<String> {
         let Noted {
             deleted,
@@ -89,7 +91,7 @@ impl Api {
         failures
     }
 
-    /// Waits until an object is gone, or returns why it is not.
+    /// Waits until an object is gone. On timeout, returns the reason why it still exists.
     fn remains(&self, path: &str, end: Instant) -> Option<String> {
         loop {
             let answer = self.get(path).send();
@@ -98,7 +100,7 @@ impl Api {
             }
             if Instant::now() >= end {
                 let why = match answer {
-                    // The conditions of a namespace say what it waits for.
+                    // The conditions of a namespace explain what blocks its deletion.
                     Ok(reply) => items(reply.at("/status/conditions"))
                         .filter(|condition| condition["status"] == "True")
                         .filter_map(|condition| condition["message"].as_str())
@@ -126,7 +128,7 @@ mod tests {
         held["metadata"]["finalizers"] = json!(["example.com/hold"]);
         api.post(ns.core("configmaps"), &held).ok(201)?;
         api.delete(ns.core("configmaps/a")).ok(200)?;
-        // The finalizer holds the object.
+        // The finalizer blocks the deletion.
         api.get(ns.core("configmaps/a")).ok(200)?;
         api.get(ns.core("configmaps/b")).ok(200)?;
         Ok(())
@@ -145,7 +147,7 @@ mod tests {
     #[test]
     fn what_cannot_be_removed_is_told() {
         let api = simulator().unwrap();
-        // There is no answer at an invalid address.
+        // The path is not a valid URI, so the request fails.
         api.remove("/a b");
         let told = api.left_behind();
         assert_eq!(told.len(), 1, "{told:?}");

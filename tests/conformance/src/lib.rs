@@ -1,10 +1,11 @@
-//! One table of cases of the Kubernetes API that the project relies on, run against the simulator and against the
-//! real kube-apiserver, so that the simulator cannot drift into fiction.
+//! Conformance cases for the Kubernetes API behaviour that the project relies on. The same cases run against the
+//! simulator and a real kube-apiserver, so that the simulator cannot diverge unnoticed.
 //!
-//! `cases` is the table, by topic → `api` asks and compares, in a `namespace` of each case's own, which `cleanup`
-//! removes → `run` starts either server, runs the table on it, and reports. The real server is the reference: a case is
-//! written so that it passes there, and what the simulator answers otherwise is a bug of the simulator, or a limit that
-//! stands both beside the case and among [`kperf_sim::limit::ALL`].
+//! `cases` holds the cases, grouped by topic. `api` sends requests and checks responses. Each case has its own
+//! `namespace`, which `cleanup` deletes. `run` starts either server, runs the cases and reports the results.
+//!
+//! The real server is the reference: every case must pass there. A different response from the simulator is either a
+//! simulator bug or a known limitation, which is declared on the case and listed in [`kperf_sim::limit::ALL`].
 
 mod api;
 mod case;

@@ -1,10 +1,10 @@
-//! A namespace for each case, so that cases do not disturb one another.
+//! A separate namespace for each case, which isolates cases from each other.
 
 use serde_json::{Value, json};
 
 use crate::api::Api;
 
-/// Deleted with everything in it when dropped.
+/// A namespace that is deleted, with all its objects, when dropped.
 pub(crate) struct Namespace<'a> {
     api: &'a Api,
     pub(crate) name: String,
@@ -25,17 +25,17 @@ impl<'a> Namespace<'a> {
         Ok(Self { api, name })
     }
 
-    /// A resource, or one of its objects, of the core group: `pods`, `pods/a`.
+    /// The path of a resource or object in the core group, such as `pods` or `pods/a`.
     pub(crate) fn core(&self, resource: &str) -> String {
         format!("/api/v1/namespaces/{}/{resource}", self.name)
     }
 
-    /// The same of a named group: `apps/v1`.
+    /// The path of a resource or object in a named group, such as `apps/v1`.
     pub(crate) fn group(&self, group_version: &str, resource: &str) -> String {
         format!("/apis/{group_version}/namespaces/{}/{resource}", self.name)
     }
 
-    /// Must be called before `object` of the core group, such as `pods/a`, is created.
+    /// Returns a guard that force-deletes a core group object, such as `pods/a`. Call it before creating the object.
     pub(crate) fn holds(&self, object: &str) -> Held<'a> {
         Held {
             api: self.api,
@@ -55,8 +55,8 @@ impl Drop for Namespace<'_> {
     }
 }
 
-/// An object that would keep its namespace for long, by a finalizer or a node that does not exist. It is removed at
-/// once when dropped.
+/// Force-deletes an object when dropped. For objects that would block the deletion of their namespace, because they
+/// have a finalizer or are bound to a node that does not exist.
 pub(crate) struct Held<'a> {
     api: &'a Api,
     path: String,

@@ -1,4 +1,4 @@
-//! Runs the table on both servers, and reports.
+//! Runs the cases against either server and reports the results.
 
 use std::{
     io::Write,
@@ -19,14 +19,14 @@ use crate::{
     cases,
 };
 
-/// Cases that run at a time.
+/// Number of cases that run concurrently.
 const THREADS: usize = 4;
-/// The real server forgets a revision one to two of these intervals after it is no longer the newest. Long enough for
-/// every case that reads an old revision, short enough to wait for.
+/// The real server compacts a revision one to two intervals after it is superseded. The interval is long enough for
+/// every case that reads an old revision, and short enough to wait for.
 const COMPACTION: &str = "--etcd-compaction-interval=10s";
 
-/// Runs every case against the simulator; writes one line, and one more for each case that fails and each limit of the
-/// simulator.
+/// Runs every case against the simulator. Writes a summary line, then a line for each known limitation and each
+/// failure.
 pub fn on_simulator(out: &mut dyn Write) -> anyhow::Result<()> {
     let done = run_table(&simulator()?, &cases::table());
     let (expected, limits): (Vec<Ran>, Vec<Ran>) = done
@@ -43,7 +43,7 @@ pub fn on_simulator(out: &mut dyn Write) -> anyhow::Result<()> {
     conclude(out, failures, &done.left_behind)
 }
 
-/// Runs every case against a real API server; writes one line, and one more for each case that fails.
+/// Runs every case against a real API server. Writes a summary line, then a line for each failure.
 pub fn on_real_server(out: &mut dyn Write) -> anyhow::Result<()> {
     let mut table = cases::table();
     let options = if on_existing_cluster() {
@@ -83,16 +83,15 @@ fn conclude(
     Ok(())
 }
 
-/// A case that has run.
 struct Ran {
     case: Case,
     error: Option<anyhow::Error>,
 }
 
-/// The table after it has run.
+/// The results of all cases.
 struct Done {
     ran: Vec<Ran>,
-    /// Objects that should have been removed.
+    /// Objects that cleanup failed to delete.
     left_behind: Vec<String>,
 }
 
@@ -108,7 +107,7 @@ fn failed(ran: &[Ran]) -> impl Iterator<Item = String> {
     })
 }
 
-/// Why a case with a limit does not fail as the limit says.
+/// Returns a failure message if a case with a known limitation passes, or fails with a different error.
 fn beside_its_limit(ran: &Ran) -> Option<String> {
     let limit = ran.case.limit?;
     let name = ran.case.name;
@@ -128,7 +127,7 @@ fn beside_its_limit(ran: &Ran) -> Option<String> {
     }
 }
 
-/// A simulator of its own; it ends when dropped.
+/// Starts a dedicated simulator, which stops when the `Api` is dropped.
 pub(crate) fn simulator() -> anyhow::Result<Api> {
     let sim = Sim::start(SimConfig {
         seed_objects: Seed {
@@ -141,7 +140,7 @@ pub(crate) fn simulator() -> anyhow::Result<Api> {
             kubevirt: false,
         },
         threads: 2,
-        // The real server has no controllers beside it either.
+        // The real server also runs without controllers.
         controllers: false,
         ..SimConfig::default()
     })?;
@@ -157,12 +156,12 @@ fn run_table(api: &Api, table: &[Case]) -> Done {
     let (compacting, others): (Vec<usize>, Vec<usize>) =
         (0..table.len()).partition(|i| table.get(*i).is_some_and(|case| case.compacts));
     let mut done = if api.forgets_when_told() {
-        // A server forgets revisions for all cases, so these run last and alone.
+        // Compaction affects all cases, so the compacting cases run last, one at a time.
         let mut done = run_at_once(api, table, &others, THREADS);
         done.extend(run_at_once(api, table, &compacting, 1));
         done
     } else {
-        // Cases that wait for the server begin first.
+        // Start the cases that wait for the server's periodic compaction first.
         run_at_once(api, table, &[compacting, others].concat(), THREADS)
     };
     done.sort_by_key(|(at, _)| *at);

@@ -1,11 +1,11 @@
-//! The events of a watch, one after another.
+//! Reads and checks the events of a watch.
 
 use std::io::{BufRead as _, BufReader, Read};
 
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
-/// A watch. Dropping it closes the connection.
+/// An open watch. Dropping it closes the connection.
 pub(crate) struct Stream {
     asked: String,
     lines: BufReader<Box<dyn Read + Send>>,
@@ -29,7 +29,7 @@ impl Stream {
         )
     }
 
-    /// The next event; none when the watch has ended in good order.
+    /// The next event; `None` if the watch ended cleanly.
     pub(crate) fn next(&mut self) -> anyhow::Result<Option<Value>> {
         let mut line = String::new();
         self.lines
@@ -48,7 +48,7 @@ impl Stream {
         Ok(Some(event))
     }
 
-    /// The object of the next event, which must be of this type; and of this name, unless that is empty.
+    /// Checks the next event's type and, unless `name` is empty, its object's name. Returns the object.
     pub(crate) fn expect(&mut self, kind: &str, name: &str) -> anyhow::Result<Value> {
         let Some(event) = self.next()? else {
             return Err(self.failed(&format!("{kind} {name}"), "the end of the watch"));
@@ -61,7 +61,7 @@ impl Stream {
         Ok(object.clone())
     }
 
-    /// The next event that is no bookmark; see [`Self::expect`].
+    /// Like [`Self::expect`], but skips bookmarks and always checks the name.
     pub(crate) fn expect_change(&mut self, kind: &str, name: &str) -> anyhow::Result<Value> {
         loop {
             match self.next()? {
@@ -81,7 +81,7 @@ impl Stream {
         }
     }
 
-    /// Reads on to the end, which must come without another change.
+    /// Reads to the end of the watch. Fails on any event other than a bookmark.
     pub(crate) fn expect_end(&mut self) -> anyhow::Result<()> {
         while let Some(event) = self.next()? {
             if event["type"] != "BOOKMARK" {

@@ -2,7 +2,7 @@
 
 use crate::{Component, Options, files::Files};
 
-/// Users of the components, as Kubernetes' own roles name them.
+/// User names of the components, as Kubernetes' default role bindings expect them.
 pub(crate) const CONTROLLER_MANAGER_USER: &str = "system:kube-controller-manager";
 pub(crate) const SCHEDULER_USER: &str = "system:kube-scheduler";
 pub(crate) const KWOK_USER: &str = "kwok";
@@ -13,9 +13,9 @@ pub(crate) fn etcd(port: u16) -> Vec<String> {
         "--data-dir=etcd".to_owned(),
         format!("--listen-client-urls=http://127.0.0.1:{port}"),
         format!("--advertise-client-urls=http://127.0.0.1:{port}"),
-        // It has no peers; any port will do.
+        // etcd has no peers, so any port works.
         "--listen-peer-urls=http://127.0.0.1:0".to_owned(),
-        // The data need not survive a crash of the machine.
+        // The data does not have to survive a host crash.
         "--unsafe-no-fsync".to_owned(),
     ]
 }
@@ -50,11 +50,11 @@ pub(crate) fn api_server(
             files.service_account_key().display()
         ),
         "--allow-privileged=true".to_owned(),
-        // The kubelets are played by kwok, and their names resolve nowhere.
+        // kwok simulates the kubelets, and the node names do not resolve.
         "--kubelet-preferred-address-types=InternalIP".to_owned(),
     ];
     if !options.has(Component::ControllerManager) {
-        // This plugin asks for service accounts, which only the controller manager creates.
+        // This admission plugin requires service accounts, which only the controller manager creates.
         arguments.push("--disable-admission-plugins=ServiceAccount".to_owned());
     }
     arguments.extend(options.api_server_flags.iter().cloned());
@@ -78,12 +78,12 @@ pub(crate) fn scheduler(files: &Files) -> Vec<String> {
     client_of(files, SCHEDULER_USER)
 }
 
-/// Its port is that of every node's kubelet, which serves the logs of pods.
+/// `port` is the kubelet port of every node, on which kwok serves pod logs.
 pub(crate) fn kwok(files: &Files, port: u16) -> Vec<String> {
     vec![
         format!("--kubeconfig={}", files.kubeconfig(KWOK_USER).display()),
         format!("--config={}", files.stages().display()),
-        // There are no real nodes, and those that a test creates must run too.
+        // There are no real nodes, and kwok must also manage the nodes that a test creates.
         "--manage-all-nodes=true".to_owned(),
         "--node-ip=127.0.0.1".to_owned(),
         format!("--node-port={port}"),
@@ -95,8 +95,8 @@ pub(crate) fn kwok(files: &Files, port: u16) -> Vec<String> {
     ]
 }
 
-/// Kubernetes' own clients: alone, without a port of their own, and not slowed down by their default limits,
-/// which are made for clusters and would dominate what a test waits for.
+/// Arguments shared by the controller manager and the scheduler: no leader election, no serving port, and higher client
+/// rate limits. The default limits are meant for production clusters and would dominate a test's waiting time.
 fn client_of(files: &Files, user: &str) -> Vec<String> {
     vec![
         format!("--kubeconfig={}", files.kubeconfig(user).display()),

@@ -1,4 +1,4 @@
-//! The certificate authority of one control plane, and what it issues.
+//! The CA of a control plane, and the certificates that it issues.
 
 use std::net::IpAddr;
 
@@ -15,7 +15,7 @@ pub(crate) struct Identity {
     pub(crate) key_pem: String,
 }
 
-/// Signs certificates of servers and users.
+/// Signs server and client certificates.
 pub(crate) struct Authority {
     certificate_pem: String,
     issuer: Issuer<'static, KeyPair>,
@@ -43,7 +43,7 @@ impl Authority {
         &self.certificate_pem
     }
 
-    /// For a server on loopback that is also the cluster's `kubernetes` service.
+    /// Issues a certificate for a server on loopback that is also the cluster's `kubernetes` service.
     pub(crate) fn server(&self) -> anyhow::Result<Identity> {
         let mut params = CertificateParams::new(
             [
@@ -64,10 +64,10 @@ impl Authority {
         self.issue(&params)
     }
 
-    /// For a client: Kubernetes takes the common name as user and the organisations as groups.
+    /// Issues a client certificate. Kubernetes reads the common name as the user and the organisations as groups.
     pub(crate) fn client(&self, user: &str, groups: &[&str]) -> anyhow::Result<Identity> {
         let mut name = named(user);
-        // The certificate library keeps one value for a name's attribute; its custom attribute makes a second.
+        // rcgen stores one value per attribute type; a custom attribute with the same OID adds a second.
         ensure!(
             groups.len() <= 2,
             "a certificate here holds two groups at most"
@@ -95,7 +95,7 @@ impl Authority {
     }
 }
 
-/// A key for signing the tokens of service accounts: its private and its public half.
+/// Generates the key that signs service account tokens. Returns the private and the public key.
 pub(crate) fn signing_key_pem() -> anyhow::Result<(String, String)> {
     let key = KeyPair::generate()?;
     Ok((key.serialize_pem(), key.public_key_pem()))

@@ -1,4 +1,4 @@
-//! Programs kept between runs, outside the repository; made once however many processes ask.
+//! A cache of built binaries outside the repository. Each binary is built once, even if several processes request it.
 
 use std::{
     fs::{self, File},
@@ -7,14 +7,14 @@ use std::{
 
 use anyhow::Context as _;
 
-/// A folder of the cache: everything in it was made by the same recipe.
+/// A cache directory whose files were all built from the same inputs.
 #[derive(Debug)]
 pub(crate) struct Cache {
     folder: PathBuf,
 }
 
 impl Cache {
-    /// Opens the folder of a recipe; `key` must change with everything that changes what is made.
+    /// Opens the directory for `key`, which must cover every input that affects the build.
     pub(crate) fn open(key: &str) -> anyhow::Result<Self> {
         Self::at(home()?.join(key))
     }
@@ -24,7 +24,8 @@ impl Cache {
         Ok(Self { folder })
     }
 
-    /// The files called `names`; if one is not there yet, `make` writes all of them to the folder that it is given.
+    /// Returns the paths of the files `names`. If any is missing, `build` writes all of them to the directory passed to
+    /// it.
     pub(crate) fn get_or_make(
         &self,
         names: &[&str],
@@ -35,13 +36,13 @@ impl Cache {
         if are_there() {
             return Ok(paths);
         }
-        // One lock for the folder: two builds at once would only take each other's cores.
+        // One lock for the whole directory: concurrent builds would only compete for CPU.
         let lock = File::create(self.folder.join("lock")).context("lock of the cache")?;
         lock.lock().context("lock of the cache")?;
         if are_there() {
             return Ok(paths);
         }
-        // Beside their final place, so that each arrives there whole or not at all.
+        // Build inside the cache directory, so that each file can be renamed into place atomically.
         let unfinished = tempfile::Builder::new()
             .prefix("unfinished-")
             .tempdir_in(&self.folder)?;
@@ -54,7 +55,7 @@ impl Cache {
     }
 }
 
-/// Where everything of this crate is cached.
+/// The root of this crate's cache.
 pub(crate) fn home() -> anyhow::Result<PathBuf> {
     Ok(kperf_test_support::folders::cache()?.join("control-plane"))
 }

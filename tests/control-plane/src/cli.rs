@@ -1,4 +1,4 @@
-//! The command `control-plane`: for a person who wants a control plane to try things on.
+//! The `control-plane` command, which starts a control plane for manual testing.
 
 #![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
 
@@ -29,15 +29,15 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Command {
-    /// Start a control plane and hold it until Ctrl-C.
+    /// Start a control plane and keep it running until Ctrl-C.
     Up {
-        /// Write the administrator's kubeconfig here.
+        /// Write the admin kubeconfig to this file.
         #[arg(long, value_name = "FILE")]
         kubeconfig: PathBuf,
         #[command(flatten)]
         what: What,
     },
-    /// Start a control plane, run a command with KUBECONFIG set to it, and end it.
+    /// Start a control plane, run a command with KUBECONFIG pointing to it, then stop it.
     With {
         #[command(flatten)]
         what: What,
@@ -45,35 +45,35 @@ enum Command {
         #[arg(last = true, required = true, value_name = "COMMAND")]
         command: Vec<String>,
     },
-    /// Build the programs from their Go modules, print where they are and what that took.
+    /// Build the binaries from their Go modules, and print their paths and the build time.
     Build,
 }
 
-/// What is started, and what is in it.
+/// The components to start and the objects to create.
 #[derive(clap::Args)]
 struct What {
-    /// Make this many virtual nodes, `node-<i>`.
+    /// Number of virtual nodes to create, named `node-<i>`.
     #[arg(long, value_name = "N", default_value_t = 0)]
     kwok_nodes: u32,
-    /// Make this many namespaces, `ns-<i>`, labelled `app=sim` as everything that is made here.
+    /// Number of namespaces to create, named `ns-<i>`. They and their objects are labelled `app=sim`.
     #[arg(long, value_name = "N", default_value_t = 0)]
     namespaces: u32,
-    /// Make this many pods in each of them, `pod-<i>`, on the virtual nodes in turn.
+    /// Number of pods per namespace, named `pod-<i>` and assigned to the virtual nodes round-robin.
     #[arg(long, value_name = "N", default_value_t = 0)]
     pods: u32,
-    /// Make this many ConfigMaps in each of them, `cm-<i>`.
+    /// Number of ConfigMaps per namespace, named `cm-<i>`.
     #[arg(long, value_name = "N", default_value_t = 0)]
     configmaps: u32,
-    /// A flag for kube-apiserver, such as --goaway-chance=0.02; may be given more than once.
+    /// Extra flag for kube-apiserver, such as --goaway-chance=0.02. Can be repeated.
     #[arg(long, value_name = "FLAG", allow_hyphen_values = true)]
     apiserver_flag: Vec<String>,
-    /// Make the kinds of KubeVirt; kwok plays virtual machine instances.
+    /// Install the KubeVirt CRDs. kwok simulates VirtualMachineInstances.
     #[arg(long)]
     kubevirt: bool,
-    /// Run the commands of `kubectl exec` in virtual pods on this machine.
+    /// Support `kubectl exec` in virtual pods by running the commands on this host.
     #[arg(long)]
     commands: bool,
-    /// Start etcd and kube-apiserver alone.
+    /// Start only etcd and kube-apiserver.
     #[arg(long)]
     api_server_only: bool,
 }
@@ -128,7 +128,7 @@ fn run(command: Command) -> anyhow::Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Ends as the command does.
+/// Runs a command against a new control plane and returns the command's exit code.
 fn with(options: Options, command: &[String]) -> anyhow::Result<ExitCode> {
     let plane = ControlPlane::start(options)?;
     if plane.is_external() {
@@ -154,8 +154,8 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     if plane.is_external() {
         bail!("the environment names an existing cluster; nothing was started");
     }
-    // Before any thread is started, so that no thread is left that a signal could end.
-    // A signal until now ended this process, and with it what it had started.
+    // Block the signals before spawning any thread, so that every thread inherits the mask. Up to this point, a signal
+    // terminates this process and its children.
     let signals: SigSet = [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP]
         .into_iter()
         .collect();
@@ -183,7 +183,7 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Never overwrites a kubeconfig, as it may be the user's own.
+/// Fails if the file exists and was not written by this command, because it may be the user's own kubeconfig.
 fn refuse_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
     match fs::read_to_string(path) {
         Ok(text) if !text.contains(kubeconfig::NAME) => {

@@ -1,4 +1,4 @@
-//! A small blocking client for setting a cluster up and asking it questions; load never goes through it.
+//! A small blocking client for setting up and inspecting a cluster. It is never used to generate load.
 
 use std::{fmt, io::Read, path::Path, sync::Arc, time::Duration};
 
@@ -12,14 +12,14 @@ use ureq::{
 
 use crate::kubeconfig::{Access, Target};
 
-/// Talks to an API server as one user.
+/// An API server client with the credentials of one user.
 pub struct Client {
     agent: Agent,
     url: String,
     token: Option<String>,
 }
 
-/// What the server answered.
+/// A response with its complete body.
 #[derive(Clone, Debug)]
 pub struct Answer {
     pub status: u16,
@@ -27,12 +27,12 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The body as JSON; null when it is none.
+    /// The body parsed as JSON; null if the body is not JSON.
     pub fn json(&self) -> Value {
         serde_json::from_str(&self.text).unwrap_or_default()
     }
 
-    /// This answer, if its status says success.
+    /// Returns the response if its status is 2xx, and an error otherwise.
     pub fn success(self) -> anyhow::Result<Self> {
         anyhow::ensure!(
             (200..300).contains(&self.status),
@@ -44,12 +44,11 @@ impl Answer {
     }
 }
 
-/// An answer whose body is still to be read, as that of a watch.
+/// A response whose body has not been read yet, such as a watch.
 pub struct Opened {
     pub status: u16,
-    /// Names (in lower case) and values of the headers.
+    /// Header names (in lower case) and values.
     pub headers: Vec<(String, String)>,
-    /// The body, as it arrives.
     pub body: Box<dyn Read + Send>,
 }
 
@@ -63,7 +62,7 @@ impl fmt::Debug for Opened {
 }
 
 impl Client {
-    /// A client for the current context of a kubeconfig that holds a certificate or a token.
+    /// Creates a client for the current context of a kubeconfig, which must have a client certificate or a token.
     pub fn from_kubeconfig(path: &Path) -> anyhow::Result<Self> {
         Self::new(&Target::read(path)?)
     }
@@ -97,28 +96,28 @@ impl Client {
         })
     }
 
-    /// GET of a path such as `/api/v1/nodes`.
+    /// Sends a GET request for a path such as `/api/v1/nodes`.
     pub fn get(&self, path: &str) -> anyhow::Result<Answer> {
         self.send(Method::GET, path, None)
     }
 
-    /// POST of an object.
+    /// Sends a POST request with a JSON body.
     pub fn post(&self, path: &str, object: &Value) -> anyhow::Result<Answer> {
         self.send(Method::POST, path, Some(object))
     }
 
-    /// A merge patch.
+    /// Sends a JSON merge patch.
     pub fn merge(&self, path: &str, patch: &Value) -> anyhow::Result<Answer> {
         self.send(Method::PATCH, path, Some(patch))
     }
 
-    /// DELETE of a path.
+    /// Sends a DELETE request.
     pub fn delete(&self, path: &str) -> anyhow::Result<Answer> {
         self.send(Method::DELETE, path, None)
     }
 
-    /// Sends a request with these headers and no others of its own (but for the credentials), and returns when the
-    /// head of the answer is there. Everything, the body included, may take as long as `limit`.
+    /// Sends a request with only these headers and the credentials, and returns once the response headers arrive.
+    /// `timeout` covers the whole request, including the response body.
     pub fn open(
         &self,
         method: &str,

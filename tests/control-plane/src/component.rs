@@ -1,8 +1,8 @@
-//! The programs that make up a control plane.
+//! The components of a control plane.
 
 use std::fmt;
 
-/// One program of the control plane.
+/// A control plane component.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Component {
     /// The store behind the API server.
@@ -10,14 +10,14 @@ pub enum Component {
     ApiServer,
     /// The controllers: Deployments, Jobs, service accounts, garbage collection and so on.
     ControllerManager,
-    /// Gives pods their nodes.
+    /// Assigns pods to nodes.
     Scheduler,
-    /// Plays the kubelets of virtual nodes.
+    /// Simulates the kubelets of virtual nodes.
     Kwok,
 }
 
 impl Component {
-    /// All of them, in the order in which they start.
+    /// All components, in start order.
     pub const ALL: [Self; 5] = [
         Self::Etcd,
         Self::ApiServer,
@@ -26,7 +26,7 @@ impl Component {
         Self::Kwok,
     ];
 
-    /// The file name of its program.
+    /// The file name of the component's binary.
     pub fn program(self) -> &'static str {
         match self {
             Self::Etcd => "etcd",
@@ -37,7 +37,7 @@ impl Component {
         }
     }
 
-    /// The Go package it is built from.
+    /// The Go package that the binary is built from.
     pub(crate) fn package(self) -> &'static str {
         match self {
             Self::Etcd => "go.etcd.io/etcd/server/v3",

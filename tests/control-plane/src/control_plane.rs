@@ -1,4 +1,4 @@
-//! The control plane of a test: started for it, or an existing cluster.
+//! The control plane that a test uses: either started locally or an existing cluster.
 
 use std::{
     fs,
@@ -15,8 +15,8 @@ use crate::{
     running::{Running, admin_kubeconfig},
 };
 
-/// A Kubernetes control plane to test against. The processes that it started end when it is dropped, and also with the
-/// process.
+/// A Kubernetes control plane to test against. Its child processes are killed when it is dropped or when this process
+/// exits.
 pub struct ControlPlane(Kind);
 
 enum Kind {
@@ -25,7 +25,7 @@ enum Kind {
 }
 
 impl ControlPlane {
-    /// Starts a control plane, or takes the existing cluster that the environment names.
+    /// Starts a control plane, or uses the existing cluster that the environment selects.
     pub fn start(options: Options) -> anyhow::Result<Self> {
         match Source::find(&options.components).map_err(anyhow::Error::msg)? {
             Source::Existing(kubeconfig) => {
@@ -40,8 +40,8 @@ impl ControlPlane {
         }
     }
 
-    /// Starts a control plane for a test; none, after a line that says so, where the switch of the tests does not allow
-    /// it ([`kperf_test_support::skip`]).
+    /// Starts a control plane for a test. Prints a skip message and returns `None` if such tests are not enabled (see
+    /// [`kperf_test_support::skip`]).
     pub fn start_or_skip(options: Options) -> anyhow::Result<Option<Self>> {
         if kperf_test_support::skip("a control plane") {
             return Ok(None);
@@ -68,12 +68,12 @@ impl ControlPlane {
         }
     }
 
-    /// True for an existing cluster, which no test may stop, restart or fill.
+    /// Whether this is an existing cluster, which no test may stop, restart or seed.
     pub fn is_external(&self) -> bool {
         matches!(self.0, Kind::Existing { .. })
     }
 
-    /// The administrator's kubeconfig (with a client certificate, when the control plane is our own).
+    /// The admin kubeconfig. For a local control plane it has a client certificate.
     pub fn kubeconfig(&self) -> PathBuf {
         match &self.0 {
             Kind::Own(running) => admin_kubeconfig(&running.files),
@@ -81,14 +81,14 @@ impl ControlPlane {
         }
     }
 
-    /// A kubeconfig with a fresh certificate for a user in at most two groups; RBAC says what he may do: nothing
-    /// beyond discovery, unless he is bound to a role. A second call for a user replaces the first one's file.
+    /// Writes a kubeconfig with a new certificate for a user in at most two groups. Without a role binding, RBAC allows
+    /// the user only discovery. A second call for the same user overwrites the file.
     pub fn kubeconfig_for_user(&self, user: &str, groups: &[&str]) -> anyhow::Result<PathBuf> {
         let running = self.own()?;
         running.files.write_kubeconfig(&running.url, user, groups)
     }
 
-    /// A kubeconfig of an administrator with [`Self::token`] instead of a certificate.
+    /// Writes an admin kubeconfig that uses [`Self::token`] instead of a certificate.
     pub fn kubeconfig_with_token(&self) -> anyhow::Result<PathBuf> {
         let running = self.own()?;
         let path = running.files.kubeconfig("token");
@@ -96,7 +96,7 @@ impl ControlPlane {
         Ok(path)
     }
 
-    /// The bearer token of an administrator; none for an existing cluster.
+    /// An admin bearer token; `None` for an existing cluster.
     pub fn token(&self) -> Option<&str> {
         self.own().ok().map(|running| running.files.token())
     }
@@ -109,59 +109,59 @@ impl ControlPlane {
         }
     }
 
-    /// The certificate of the authority that signed the API server's; none for an existing cluster.
+    /// The certificate of the CA that signed the API server's certificate; `None` for an existing cluster.
     pub fn ca_file(&self) -> Option<PathBuf> {
         self.own().ok().map(|running| running.files.ca())
     }
 
-    /// Where the control plane keeps its logs and everything else; none for an existing cluster.
+    /// The directory with the control plane's logs and other files; `None` for an existing cluster.
     pub fn folder(&self) -> Option<&Path> {
         self.own().ok().map(|running| running.files.folder())
     }
 
-    /// A client with the administrator's rights.
+    /// A client with admin permissions.
     pub fn client(&self) -> anyhow::Result<&Client> {
         Ok(&self.own()?.client)
     }
 
-    /// What a component has logged so far, over all its starts.
+    /// A component's log so far, across restarts.
     pub fn logs(&self, component: Component) -> anyhow::Result<String> {
         let path = log_file(self.own()?.files.folder(), component);
         let bytes = fs::read(&path).with_context(|| format!("{component} has no log"))?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Freezes etcd (SIGSTOP): connections stay open, and get no answer.
+    /// Freezes etcd with SIGSTOP: connections stay open but get no response.
     pub fn pause_etcd(&self) -> anyhow::Result<()> {
         self.own()?.pause(Component::Etcd)
     }
 
-    /// Lets etcd go on.
+    /// Resumes etcd with SIGCONT.
     pub fn resume_etcd(&self) -> anyhow::Result<()> {
         self.own()?.signal(Component::Etcd, Signal::SIGCONT)
     }
 
-    /// Ends the API server gracefully, as an upgrade would; returns when it is gone.
+    /// Stops the API server gracefully, as an upgrade would, and waits for it to exit.
     pub fn stop_api_server(&mut self) -> anyhow::Result<()> {
         self.own_mut()?.stop_api_server()
     }
 
-    /// Kills the API server, as a crash would; returns when it is gone.
+    /// Kills the API server, as a crash would, and waits for it to exit.
     pub fn kill_api_server(&mut self) -> anyhow::Result<()> {
         self.own_mut()?.kill_api_server()
     }
 
-    /// Starts the API server again on its port, and waits until it is ready.
+    /// Restarts the API server on the same port and waits until it is ready.
     pub fn start_api_server(&mut self) -> anyhow::Result<()> {
         self.own_mut()?.start_api_server()
     }
 
-    /// The processes that were started and are to be gone afterwards.
+    /// The PIDs of the started components, all of which must be gone after the control plane is dropped.
     pub fn process_ids(&self) -> Vec<u32> {
         self.own().map(Running::ids).unwrap_or_default()
     }
 
-    /// A component that has ended without being told to.
+    /// Returns a component that has exited unexpectedly, if any.
     pub fn exited(&mut self) -> Option<Component> {
         self.own_mut().ok().and_then(Running::exited)
     }

@@ -1,4 +1,4 @@
-//! The folder of a running control plane: keys, certificates, kubeconfigs, data and logs.
+//! The directory of a running control plane: keys, certificates, kubeconfigs, data and logs.
 
 use std::{
     hash::{BuildHasher as _, RandomState},
@@ -14,7 +14,7 @@ use crate::{
     kubevirt,
 };
 
-/// The files that components are pointed at; removed when dropped.
+/// The files that the components use. They are deleted on drop.
 pub(crate) struct Files {
     folder: TempDir,
     authority: Authority,
@@ -22,7 +22,7 @@ pub(crate) struct Files {
 }
 
 impl Files {
-    /// Makes the folder and everything in it that does not depend on a port.
+    /// Creates the directory and all files that do not depend on a port.
     pub(crate) fn create(options: &crate::Options) -> anyhow::Result<Self> {
         let folder = tempfile::Builder::new()
             .prefix("kperf-control-plane-")
@@ -105,7 +105,7 @@ impl Files {
         self.file("tokens.csv")
     }
 
-    /// The log of every container of a virtual pod.
+    /// The log file that every container of a virtual pod serves.
     fn pod_log(&self) -> PathBuf {
         self.file("pod.log")
     }
@@ -114,17 +114,17 @@ impl Files {
         self.file("stages.yaml")
     }
 
-    /// The kubeconfig of a user; written by [`Self::write_kubeconfig`].
+    /// The path of a user's kubeconfig, which [`Self::write_kubeconfig`] writes.
     pub(crate) fn kubeconfig(&self, user: &str) -> PathBuf {
         self.file(&format!("{}.kubeconfig", user.replace(['/', ':'], "-")))
     }
 
-    /// The token of an administrator.
+    /// An admin bearer token.
     pub(crate) fn token(&self) -> &str {
         &self.token
     }
 
-    /// Access for a user with a fresh certificate.
+    /// Connection settings for a user, with a new client certificate.
     pub(crate) fn target(&self, url: &str, user: &str, groups: &[&str]) -> anyhow::Result<Target> {
         Ok(Target {
             url: url.to_owned(),
@@ -133,7 +133,7 @@ impl Files {
         })
     }
 
-    /// Access for the administrator with a token.
+    /// Connection settings with the admin token.
     pub(crate) fn token_target(&self, url: &str) -> Target {
         Target {
             url: url.to_owned(),
@@ -142,7 +142,7 @@ impl Files {
         }
     }
 
-    /// Writes the kubeconfig of a user with a fresh certificate.
+    /// Writes a user's kubeconfig with a new client certificate.
     pub(crate) fn write_kubeconfig(
         &self,
         url: &str,
@@ -155,7 +155,7 @@ impl Files {
     }
 }
 
-/// Random enough for a server that only loopback reaches.
+/// Generates a token that is random enough for a server that listens only on loopback.
 fn secret() -> String {
     let random = RandomState::new();
     format!("{:016x}{:016x}", random.hash_one(0), random.hash_one(1))

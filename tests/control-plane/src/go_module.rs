@@ -1,4 +1,4 @@
-//! Programs built from pinned Go modules: the control plane from the one beside this crate, and others.
+//! Builds binaries from pinned Go modules: the control plane from this crate's `go` directory, and other tools.
 
 use std::{
     fs,
@@ -14,7 +14,7 @@ use sha2::{Digest as _, Sha256};
 
 use crate::{Component, Programs, cache::Cache};
 
-/// A Go module whose programs are built once: the folder of its `go.mod`, the toolchain, and the cache of what was built.
+/// A Go module whose binaries are built once and cached.
 #[derive(Debug)]
 pub struct GoModule {
     folder: PathBuf,
@@ -23,7 +23,7 @@ pub struct GoModule {
 }
 
 impl GoModule {
-    /// Opens the module of the control plane; the error says in one line why it cannot be built here.
+    /// Opens the control plane's module. The error is a one-line reason why it cannot be built on this host.
     pub(crate) fn open() -> Result<Self, String> {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
         let module = read(&folder.join("go.mod"))?;
@@ -32,12 +32,13 @@ impl GoModule {
         Self::with_flags(&folder, release, linker_flags(release))
     }
 
-    /// Opens the module in a folder; its programs are kept under a name.
+    /// Opens the module in a directory. Its binaries are cached under `name`.
     pub fn at(folder: &Path, name: &str) -> Result<Self, String> {
         Self::with_flags(folder, name, "-s -w".to_owned())
     }
 
-    /// Downloads a published module at an exact version. Its programs are built of the dependencies that it names itself.
+    /// Downloads a published module at an exact version. Its binaries are built with the dependencies in its own
+    /// `go.mod`.
     pub fn published(path: &str, version: &str, name: &str) -> Result<Self, String> {
         let module = format!("{path}@{version}");
         let output = go(&std::env::temp_dir())
@@ -84,14 +85,14 @@ impl GoModule {
         })
     }
 
-    /// The programs of the control plane. One build makes all of them, as they share most of their packages.
+    /// The control plane's binaries. They are built together, because they share most of their packages.
     pub(crate) fn control_plane(&self) -> anyhow::Result<Programs> {
         let packages = Component::ALL.map(|component| (component.program(), component.package()));
         let paths = self.programs(&packages)?;
         Ok(Component::ALL.into_iter().zip(paths).collect())
     }
 
-    /// Programs of the module by name and package; all are built if the cache lacks one.
+    /// Returns the binaries for these (name, package) pairs. Builds all of them if any is missing from the cache.
     pub fn programs(&self, packages: &[(&str, &str)]) -> anyhow::Result<Vec<PathBuf>> {
         let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
         self.cache
@@ -99,7 +100,7 @@ impl GoModule {
     }
 
     fn build(&self, packages: &[(&str, &str)], folder: &Path) -> anyhow::Result<()> {
-        // Tests capture eprintln!, and a wait of minutes needs an explanation.
+        // Write to stderr directly: tests capture `eprintln!`, and a wait of several minutes needs an explanation.
         let mut stderr = io::stderr();
         let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
         writeln!(stderr, "Go builds {}; only once", names.join(", ")).ok();
@@ -127,7 +128,7 @@ impl GoModule {
     }
 }
 
-/// What Go calls the program of a package: the last part of its path that is no version.
+/// The name that Go gives a package's binary: the last path segment that is not a major version suffix.
 fn built_name(package: &str) -> &str {
     let is_version = |part: &&str| {
         part.strip_prefix('v')
@@ -141,7 +142,8 @@ fn read(path: &Path) -> Result<String, String> {
     fs::read_to_string(path).map_err(|error| format!("{}: {error}", path.display()))
 }
 
-/// Go in the module's folder, for this machine and as the module says, whatever else is set.
+/// A `go` command that runs in `directory` and builds for this host, ignoring Go workspaces and cross-compilation
+/// settings.
 fn go(folder: &Path) -> Command {
     let mut go = Command::new("go");
     go.current_dir(folder)
@@ -177,7 +179,7 @@ fn arguments(linker_flags: &str) -> Vec<String> {
         "-mod=readonly",
         "-trimpath",
         "-buildvcs=false",
-        // The linker drops debug information anyway. Not making it saves a tenth of the time.
+        // The linker strips debug information anyway. Not generating it saves 10% of the build time.
         "-gcflags=all=-dwarf=false",
         "-ldflags",
         linker_flags,
@@ -186,7 +188,8 @@ fn arguments(linker_flags: &str) -> Vec<String> {
     .to_vec()
 }
 
-/// No symbols, and the release that `/version` and the user agents name: Kubernetes takes both from its linker.
+/// Strips symbols and sets the version that `/version` and the user agents report, which Kubernetes takes from linker
+/// flags.
 fn linker_flags(release: &str) -> String {
     let mut numbers = release.trim_start_matches('v').split('.');
     let values = [
@@ -207,7 +210,7 @@ fn linker_flags(release: &str) -> String {
     flags
 }
 
-/// The version that a go.mod requires of a module.
+/// The version of a module that a `go.mod` file requires.
 fn release<'a>(module: &'a str, path: &str) -> Option<&'a str> {
     module.lines().find_map(|line| {
         let mut words = line.split_whitespace();
@@ -215,7 +218,7 @@ fn release<'a>(module: &'a str, path: &str) -> Option<&'a str> {
     })
 }
 
-/// The end of what a tool printed, as one line.
+/// Joins the last lines of a tool's output into one line.
 fn last_lines(text: &str) -> String {
     let lines: Vec<&str> = text.trim().lines().map(str::trim).collect();
     lines[lines.len().saturating_sub(5)..].join(" | ")
@@ -230,7 +233,7 @@ mod tests {
         let module = include_str!("../go/go.mod");
         let release = release(module, "k8s.io/kubernetes").unwrap();
         assert!(release.starts_with("v1."), "{release}");
-        // Staging modules carry the same minor and patch.
+        // Staging modules have the same minor and patch version.
         let staging = release.replacen("v1.", "v0.", 1);
         for line in module.lines().filter(|line| line.contains("=>")) {
             assert!(line.ends_with(&staging), "{line}");

@@ -1,9 +1,10 @@
-//! A process group, and the guardian that ends it with us. All components of a control plane share one.
+//! A process group with a watchdog that kills the group when this process exits. All components of a control plane
+//! share one group.
 //!
-//! The guardian leads the group and reads from a pipe whose other end only this process holds. However this
-//! process ends (return, panic, SIGKILL, a control plane kept in a `static`), the kernel closes the pipe, and the
-//! guardian kills the group and removes its folder. A parent-death signal would need `unsafe`, and would already
-//! fire when the thread that started a component ends.
+//! The watchdog is the group leader. It reads from a pipe whose write end only this process holds. However this process
+//! exits (return, panic, SIGKILL, or with a control plane in a `static`), the kernel closes the pipe, and the watchdog
+//! kills the group and deletes its directory. A parent-death signal would need `unsafe`, and would fire as soon as the
+//! thread that started a component exits.
 
 use std::{
     io,
@@ -18,7 +19,8 @@ use nix::{
     unistd::Pid,
 };
 
-/// Ends the others first (one may be stopped, hence CONT), so that nothing writes to the folder any more.
+/// Terminates the other processes first, so that nothing writes to the directory while it is deleted. SIGCONT wakes any
+/// stopped process.
 const GUARDIAN: &str = r#"
 trap '' HUP INT TERM
 while read -r _; do :; done
@@ -37,7 +39,7 @@ pub struct ProcessGroup {
 }
 
 impl ProcessGroup {
-    /// Starts the guardian; `folder` is removed if it has to act.
+    /// Starts the watchdog. It deletes `directory` if this process exits without dropping the group.
     pub fn start(folder: &Path) -> anyhow::Result<Self> {
         let guardian = Command::new("/bin/sh")
             .args(["-c", GUARDIAN, "guardian-of-group"])
@@ -61,7 +63,7 @@ impl ProcessGroup {
 
 impl Drop for ProcessGroup {
     fn drop(&mut self) {
-        // The guardian is waited for after the signal, so its number cannot be another group's by now.
+        // The watchdog is reaped only after the signal, so its PID cannot have been reused by another group.
         killpg(Pid::from_raw(self.id), Signal::SIGKILL).ok();
         self.guardian.wait().ok();
     }
@@ -80,7 +82,7 @@ mod tests {
 
     const FOLDER: &str = "KPERF_TEST_GROUP_FOLDER";
 
-    /// The process that [`nothing_outlives_a_killed_process`] kills; by itself it does nothing.
+    /// The child process that [`group_is_killed_when_parent_is_killed`] kills. Does nothing when run on its own.
     #[test]
     fn hold_a_group() {
         let Some(folder) = std::env::var_os(FOLDER) else {
@@ -120,7 +122,8 @@ mod tests {
         panic!("{sleeper} or {} is still there", folder.display());
     }
 
-    /// True if it is there and no zombie: when those are collected is up to their new parent.
+    /// Whether the process exists and is not a zombie. Zombies do not count, because their new parent decides when to
+    /// reap them.
     fn is_alive(id: u32) -> bool {
         fs::read_to_string(format!("/proc/{id}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
     }

@@ -1,4 +1,4 @@
-//! Kubeconfigs: those written for the fixture's own cluster, and as much of others as the fixture reads.
+//! Writes kubeconfigs for the local control plane, and reads the subset of other kubeconfigs that the tests need.
 
 use std::{
     fs::{self, File},
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::authority::Identity;
 
-/// The name of cluster, user and context in every kubeconfig written here.
+/// The name of the cluster, user and context in every generated kubeconfig.
 pub(crate) const NAME: &str = "kperf-control-plane";
 
 /// The credentials of a client.
@@ -23,7 +23,7 @@ pub(crate) enum Access {
     Token(String),
 }
 
-/// What is needed to talk to an API server.
+/// The settings for connecting to an API server.
 #[derive(Clone)]
 pub(crate) struct Target {
     pub(crate) url: String,
@@ -32,7 +32,7 @@ pub(crate) struct Target {
 }
 
 impl Target {
-    /// Writes a kubeconfig readable by its owner only. It is JSON, which is YAML, and holds all it refers to.
+    /// Writes a self-contained kubeconfig that only its owner can read. The format is JSON, which is valid YAML.
     pub(crate) fn write(&self, path: &Path) -> anyhow::Result<()> {
         let user = match &self.access {
             Access::Certificate(identity) => json!({
@@ -58,7 +58,7 @@ impl Target {
         write_private(path, &format!("{document:#}\n"))
     }
 
-    /// The server of a kubeconfig's current context, whatever its credentials are.
+    /// Reads the server URL of a kubeconfig's current context, whatever its credentials.
     pub(crate) fn url_of(path: &Path) -> anyhow::Result<String> {
         let document = parse(path)?;
         let context = entry(&document, "context", &document["current-context"])?;
@@ -67,7 +67,7 @@ impl Target {
         Ok(url.to_owned())
     }
 
-    /// Reads the current context of a kubeconfig with a certificate or a token.
+    /// Reads the current context of a kubeconfig, which must have a client certificate or a token.
     pub(crate) fn read(path: &Path) -> anyhow::Result<Self> {
         let document = parse(path)?;
         let context = entry(&document, "context", &document["current-context"])?;
@@ -117,7 +117,7 @@ fn parse(path: &Path) -> anyhow::Result<Value> {
     serde_yaml::from_str(&text).with_context(|| path.display().to_string())
 }
 
-/// `clusters[name].cluster` and its siblings.
+/// Finds the named cluster, context or user, such as `clusters[name].cluster`.
 fn entry<'a>(document: &'a Value, kind: &str, name: &Value) -> anyhow::Result<&'a Value> {
     document[format!("{kind}s")]
         .as_array()
@@ -128,7 +128,7 @@ fn entry<'a>(document: &'a Value, kind: &str, name: &Value) -> anyhow::Result<&'
         .with_context(|| format!("the kubeconfig has no {kind} {name}"))
 }
 
-/// `KEY-data` decoded, or the file that `KEY` names.
+/// Reads PEM text from the base64 field `KEY-data`, or else from the file that `KEY` refers to.
 fn pem(from: &Value, key: &str, folder: &Path) -> anyhow::Result<Option<String>> {
     if let Some(data) = from[format!("{key}-data")].as_str() {
         let bytes = STANDARD.decode(data).context(key.to_owned())?;

@@ -1,4 +1,4 @@
-//! KubeVirt without KubeVirt: its kinds, and stages in which kwok plays virt-controller and virt-handler.
+//! A simulated KubeVirt: its CRDs, and kwok stages that imitate virt-controller and virt-handler.
 
 use anyhow::Context as _;
 use serde::Deserialize as _;
@@ -8,7 +8,7 @@ use crate::Client;
 
 const DEFINITIONS: &str = include_str!("kubevirt/definitions.yaml");
 
-/// For kwok, beside those for nodes and pods.
+/// kwok stages, in addition to those for nodes and pods.
 pub(crate) const STAGES: &str = include_str!("kubevirt/stages.yaml");
 
 pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
@@ -25,7 +25,7 @@ pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// True once the kinds are served and described. kwok looks for them only when it starts.
+/// Whether the kinds appear in discovery and OpenAPI. kwok looks them up only at startup.
 pub(crate) fn is_served(client: &Client) -> anyhow::Result<bool> {
     let kinds = client.get("/apis/kubevirt.io/v1")?.json();
     let described = client.get("/openapi/v3/apis/kubevirt.io/v1")?.json();

@@ -1,9 +1,9 @@
-//! A real Kubernetes control plane for tests: etcd, kube-apiserver, kube-controller-manager, kube-scheduler and
-//! kwok as child processes on loopback, with certificates and ports of their own.
+//! A real Kubernetes control plane for tests. It runs etcd, kube-apiserver, kube-controller-manager, kube-scheduler and
+//! kwok as child processes on loopback, with dedicated certificates and ports.
 //!
-//! `source` finds the programs (an existing cluster, envtest's folder, or `go_module`, which builds them once and
-//! keeps them in `cache`) → `running` starts them (`files`, `arguments`, `process`, all in one `group`) and
-//! waits until they are ready → `control_plane` is what tests hold.
+//! `source` selects an existing cluster, an envtest directory, or binaries that `go_module` builds once and stores in
+//! `cache`. `local` starts the binaries in one `process_group` (using `files`, `arguments` and `process`) and waits
+//! until they are ready. Tests use the result through `control_plane`.
 //!
 //! ```no_run
 //! use kperf_control_plane::{ControlPlane, Options};
@@ -15,7 +15,7 @@
 //! # anyhow::Ok(())
 //! ```
 //!
-//! A value kept in a `static` is never dropped; the processes end with the test process all the same.
+//! A value in a `static` is never dropped, but the child processes still exit with the test process.
 
 mod arguments;
 mod authority;

@@ -1,16 +1,16 @@
-//! Virtual nodes: objects that kwok plays the kubelet of.
+//! Virtual nodes: Node objects whose kubelet kwok simulates.
 
 use anyhow::Context as _;
 use serde_json::{Value, json};
 
 use crate::Client;
 
-/// The name of the i-th virtual node: as in the simulator, so that one profile fits both.
+/// The name of a virtual node. It matches the simulator's naming, so that one profile works with both.
 pub(crate) fn name(index: u32) -> String {
     format!("node-{index}")
 }
 
-/// Makes `count` virtual nodes.
+/// Creates `count` virtual nodes.
 pub(crate) fn create(client: &Client, count: u32) -> anyhow::Result<()> {
     for index in 0..count {
         client
@@ -21,7 +21,6 @@ pub(crate) fn create(client: &Client, count: u32) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// How many nodes are ready.
 pub(crate) fn ready(client: &Client) -> anyhow::Result<usize> {
     let nodes = client.get("/api/v1/nodes")?.success()?.json();
     let items = nodes["items"].as_array().into_iter().flatten();
@@ -36,7 +35,7 @@ fn is_ready(node: &Value) -> bool {
         .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
-/// As kwok documents it. No taint: there are no real nodes here to keep pods on.
+/// A Node as in the kwok documentation, but without the taint: there are no real nodes for pods to prefer.
 fn node(name: &str) -> Value {
     let resources = json!({ "cpu": "32", "memory": "256Gi", "pods": "110" });
     json!({

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::{Component, Seed};
 
-/// What to start, and how.
+/// The components to start and their configuration.
 #[derive(Clone, Debug)]
 pub struct Options {
     pub(crate) components: Vec<Component>,
@@ -19,7 +19,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// etcd and kube-apiserver alone: objects are stored and nothing acts on them. Pods need no service account.
+    /// Only etcd and kube-apiserver: objects are stored, but no controller acts on them. Pods need no service account.
     pub fn api_server() -> Self {
         Self {
             components: vec![Component::Etcd, Component::ApiServer],
@@ -34,7 +34,7 @@ impl Options {
         }
     }
 
-    /// All components: Deployments make pods, pods get virtual nodes (see [`Self::nodes`]) and run.
+    /// All components: Deployments create pods, which are scheduled to virtual nodes (see [`Self::nodes`]) and run.
     pub fn full() -> Self {
         Self {
             components: Component::ALL.to_vec(),
@@ -49,13 +49,13 @@ impl Options {
         self
     }
 
-    /// Adds a flag of kube-apiserver, such as `--goaway-chance=0.02`; it wins over the fixture's own.
+    /// Adds a kube-apiserver flag, such as `--goaway-chance=0.02`. It overrides the fixture's default.
     pub fn api_server_flag(mut self, flag: impl Into<String>) -> Self {
         self.api_server_flags.push(flag.into());
         self
     }
 
-    /// Makes this many virtual nodes and waits until they are ready; kwok is started for them.
+    /// Creates `count` virtual nodes and waits until they are ready. Also starts kwok.
     pub fn nodes(mut self, count: u32) -> Self {
         self.nodes = count;
         if count > 0 {
@@ -65,38 +65,38 @@ impl Options {
         }
     }
 
-    /// Makes the kinds of KubeVirt, and has kwok play what becomes of VirtualMachineInstances: they go from phase to
-    /// phase until they run, and succeed before they go. There are no launcher pods.
+    /// Installs the KubeVirt CRDs and has kwok simulate VirtualMachineInstances. They advance through their phases to
+    /// `Running`, and become `Succeeded` before they are removed. There are no launcher pods.
     pub fn kubevirt(mut self) -> Self {
         self.kubevirt = true;
         self.with(Component::Kwok)
     }
 
-    /// Commands in virtual pods run on this machine.
+    /// Supports exec in virtual pods by running the commands on this host.
     pub fn commands(mut self) -> Self {
         self.commands = true;
         self.own().with(Component::Kwok)
     }
 
-    /// How long pods take to start once they have a node; no time unless told.
+    /// Sets how long pods take to start after they are scheduled. The default is zero.
     pub fn pods_start_after(mut self, time: Duration) -> Self {
         self.pod_start = time;
         self
     }
 
-    /// Makes these objects. Pods are given to the virtual nodes in turn.
+    /// Creates these objects at startup. Pods are assigned to the virtual nodes round-robin.
     pub fn seed(mut self, seed: Seed) -> Self {
         self.seed = seed;
         self
     }
 
-    /// How long everything may take until it is ready (three minutes unless told).
+    /// Sets how long the control plane may take to become ready. The default is three minutes.
     pub fn deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
         self
     }
 
-    /// Asks for a control plane that no other test uses: to stop, to pause, or to sign certificates with.
+    /// Requires a control plane that no other test uses, so that the test can stop it, pause it or issue certificates.
     pub fn own(mut self) -> Self {
         self.own = true;
         self
@@ -106,7 +106,7 @@ impl Options {
         self.components.contains(&component)
     }
 
-    /// Why an existing cluster cannot stand in for what is asked for here.
+    /// Returns the reason why an existing cluster cannot satisfy these options, if any.
     pub(crate) fn beyond_existing(&self) -> Option<&'static str> {
         if self.own {
             Some("an existing cluster is not a test's to stop or to sign certificates for")

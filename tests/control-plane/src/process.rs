@@ -1,4 +1,4 @@
-//! One running component.
+//! The process of a running component.
 
 use std::{
     ffi::OsStr,
@@ -20,18 +20,18 @@ use nix::{
 
 use crate::{Component, group::ProcessGroup};
 
-/// A started component, killed and waited for when dropped.
+/// A component's process. It is killed and reaped on drop.
 #[derive(Debug)]
 pub(crate) struct Process {
     component: Component,
     child: Child,
-    /// True once its end was seen: then its id may be another process's.
+    /// Whether the process has been reaped, after which its PID may be reused.
     ended: bool,
     log: PathBuf,
 }
 
 impl Process {
-    /// Starts `program` in `folder`; its log is appended to, so that it survives a restart.
+    /// Starts `program` in `directory`. The log is opened for appending, so that it survives a restart.
     pub(crate) fn start(
         component: Component,
         program: &Path,
@@ -48,7 +48,7 @@ impl Process {
         let mut command = Command::new(program);
         command
             .args(arguments)
-            // ETCD_*, proxies, KUBECONFIG, ~/.kwok: the developer's settings must not reach it.
+            // Isolate the component from the developer's settings: ETCD_*, proxies, KUBECONFIG and ~/.kwok.
             .env_clear()
             .env("HOME", folder)
             .env("PATH", "/usr/bin:/bin")
@@ -75,7 +75,7 @@ impl Process {
         self.child.id()
     }
 
-    /// How it ended, if it has.
+    /// The exit status, if the process has exited.
     pub(crate) fn exited(&mut self) -> Option<ExitStatus> {
         let status = self.child.try_wait().ok().flatten();
         self.ended |= status.is_some();
@@ -87,11 +87,11 @@ impl Process {
         kill(self.pid()?, signal).with_context(|| format!("{signal} to {}", self.component))
     }
 
-    /// Freezes the process (SIGSTOP), and returns when none of its threads runs any more: until then it may answer.
+    /// Freezes the process with SIGSTOP and waits until all its threads have stopped. Until then, it may still respond.
     pub(crate) fn pause(&self) -> anyhow::Result<()> {
         self.signal(Signal::SIGSTOP)?;
-        // The kernel reports when the last thread has stopped. WNOWAIT leaves the report there, as `Child` waits for
-        // the end of the process.
+        // The kernel reports the stop once the last thread has stopped. WNOWAIT does not consume the status, because
+        // `Child` must still reap the process.
         let news = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         let status = waitid(Id::Pid(self.pid()?), news)
             .with_context(|| format!("waiting for {} to stop", self.component))?;
@@ -107,7 +107,7 @@ impl Process {
         Ok(Pid::from_raw(i32::try_from(self.child.id())?))
     }
 
-    /// Asks it to end, and kills it when it has not after `grace`.
+    /// Sends SIGTERM, and kills the process if it has not exited after `grace`.
     pub(crate) fn stop(mut self, grace: Duration) -> anyhow::Result<()> {
         self.signal(Signal::SIGTERM)?;
         let end = Instant::now() + grace;
@@ -117,7 +117,7 @@ impl Process {
         Ok(())
     }
 
-    /// The end of its log, for error messages.
+    /// The last lines of the log, for error messages.
     pub(crate) fn tail(&self) -> String {
         let bytes = fs::read(&self.log).unwrap_or_default();
         let text = String::from_utf8_lossy(&bytes);
@@ -125,7 +125,7 @@ impl Process {
         lines[lines.len().saturating_sub(20)..].join("\n")
     }
 
-    /// True if it ended because another process had its port.
+    /// Whether the process exited because its port was already in use.
     pub(crate) fn lost_its_port(&mut self) -> bool {
         self.exited().is_some() && self.tail().contains("address already in use")
     }
@@ -138,7 +138,7 @@ impl Drop for Process {
     }
 }
 
-/// Where a component of the control plane in `folder` logs to.
+/// The path of a component's log in a control plane's directory.
 pub(crate) fn log_file(folder: &Path, component: Component) -> PathBuf {
     folder.join(format!("{component}.log"))
 }

@@ -1,4 +1,4 @@
-//! A control plane of our own, from its first process to its last.
+//! Starts, supervises and stops a local control plane.
 
 use std::{
     net::{Ipv4Addr, TcpStream},
@@ -16,17 +16,17 @@ use crate::{
     nodes, process::Process,
 };
 
-/// The administrator: his user, and the group that may do everything.
+/// The admin user and its group, which has all permissions.
 const ADMIN: &str = "kubernetes-admin";
 const MASTERS: &str = "system:masters";
 
-/// How often another port is tried when a foreign process was quicker.
+/// How many ports to try when another process binds the chosen port first.
 const ATTEMPTS: usize = 5;
 
-/// How long the API server may take to end when asked to; then it is killed.
+/// How long the API server may take to shut down before it is killed.
 const GRACE: Duration = Duration::from_secs(15);
 
-/// Fields are dropped in this order: processes, then whatever else is in their group, then their files.
+/// Fields are dropped in this order: the components, any other processes in their group, then their files.
 pub(crate) struct Running {
     processes: Vec<Process>,
     group: ProcessGroup,
@@ -37,12 +37,12 @@ pub(crate) struct Running {
     programs: Programs,
     etcd_port: Port,
     port: Port,
-    /// Held as long as kwok runs.
+    /// Reserved while kwok runs.
     kubelet_port: Option<Port>,
 }
 
 impl Running {
-    /// Starts everything and waits until it can be used.
+    /// Starts all components and waits until they are ready.
     pub(crate) fn start(programs: Programs, options: Options) -> anyhow::Result<Self> {
         let deadline = Instant::now() + options.deadline;
         let files = Files::create(&options)?;
@@ -73,7 +73,7 @@ impl Running {
     }
 
     fn start_others(&mut self, deadline: Instant) -> anyhow::Result<()> {
-        // A server that is ready may still have to create them.
+        // A ready API server may not have created the system namespaces yet.
         self.wait("system namespaces", deadline, has_system_namespaces)?;
         if self.options.kubevirt {
             kubevirt::create(&self.client)?;
@@ -112,7 +112,7 @@ impl Running {
             }
         }
         if self.options.has(Component::ControllerManager) {
-            // Without this account no pod is admitted.
+            // No pod is admitted until this service account exists.
             let account = "/api/v1/namespaces/default/serviceaccounts/default";
             self.wait("the default service account", deadline, |client| {
                 Ok(client.get(account)?.status == 200)
@@ -133,7 +133,7 @@ impl Running {
         Ok(())
     }
 
-    /// Waits until `ready` says so, while all components live.
+    /// Polls until `ready` returns true. Fails if a component exits or the deadline passes.
     fn wait(
         &mut self,
         what: &str,
@@ -177,13 +177,13 @@ impl Running {
         self.processes[self.position(component)?].pause()
     }
 
-    /// Takes a component out, to be stopped.
+    /// Removes a component's process from the list, so that it can be stopped.
     fn take(&mut self, component: Component) -> anyhow::Result<Process> {
         let index = self.position(component)?;
         Ok(self.processes.remove(index))
     }
 
-    /// Lets the API server end in its own way: it stops listening, and finishes what it is answering.
+    /// Shuts the API server down gracefully: it stops listening and completes in-flight requests.
     pub(crate) fn stop_api_server(&mut self) -> anyhow::Result<()> {
         self.take(Component::ApiServer)?.stop(GRACE)
     }
@@ -194,7 +194,7 @@ impl Running {
         Ok(())
     }
 
-    /// Starts the API server again, on its port.
+    /// Restarts the API server on the same port.
     pub(crate) fn start_api_server(&mut self) -> anyhow::Result<()> {
         if self.position(Component::ApiServer).is_ok() {
             bail!("kube-apiserver is running");
@@ -279,7 +279,7 @@ fn start_api_server(
     bail!("kube-apiserver lost its port {ATTEMPTS} times")
 }
 
-/// Waits for one process; false when it lost its port to another.
+/// Waits until a process is ready. Returns false if it exited because its port was in use.
 fn until_ready(
     process: &mut Process,
     deadline: Instant,
@@ -287,7 +287,7 @@ fn until_ready(
 ) -> anyhow::Result<bool> {
     loop {
         let answers = ready();
-        // Checked after the answer, which may be another program's if ours lost its port and ended.
+        // Check for an exit after the probe: if the port was taken, another program may have responded.
         if let Some(status) = process.exited() {
             if process.lost_its_port() {
                 return Ok(false);

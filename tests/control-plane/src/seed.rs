@@ -1,5 +1,5 @@
-//! Objects to begin with, named as the simulator names its own, so that one profile fits both: namespaces
-//! `ns-<i>`, in each pods `pod-<j>` and ConfigMaps `cm-<j>`, all labelled `app=sim`.
+//! Initial objects, named as in the simulator so that one profile works with both: namespaces `ns-<i>`, each with pods
+//! `pod-<j>` and ConfigMaps `cm-<j>`. All are labelled `app=sim`.
 
 use std::{
     sync::atomic::{AtomicUsize, Ordering},
@@ -11,15 +11,15 @@ use serde_json::{Value, json};
 
 use crate::{Client, nodes};
 
-/// Requests under way at once.
+/// Number of concurrent requests.
 const CLIENTS: usize = 8;
 
-/// How many objects of each kind; pods and ConfigMaps per namespace.
+/// The number of objects of each kind. Pod and ConfigMap counts are per namespace.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Seed {
     /// Namespaces `ns-<i>`.
     pub namespaces: u32,
-    /// Pods `pod-<j>` with one container `app`; pod j on node j mod nodes.
+    /// Pods `pod-<j>` with one container, `app`. Pod `j` is bound to node `j % nodes`.
     pub pods: u32,
     /// ConfigMaps `cm-<j>`.
     pub configmaps: u32,
@@ -34,14 +34,15 @@ impl Seed {
         let mut objects = Vec::new();
         for i in 0..self.namespaces {
             let at = |plural: &str| format!("/api/v1/namespaces/ns-{i}/{plural}");
-            // Pods need the service account, which the controller-manager makes a moment later; they come last.
+            // Create the pods last: they need the service account, which the controller manager creates shortly after
+            // the namespace.
             objects.extend((0..self.configmaps).map(|j| (at("configmaps"), configmap(j))));
             objects.extend((0..self.pods).map(|j| (at("pods"), pod(j, nodes))));
         }
         post_all(client, &objects)
     }
 
-    /// True if all pods run.
+    /// Whether all seeded pods are running.
     pub(crate) fn is_running(self, client: &Client) -> anyhow::Result<bool> {
         let wanted = u64::from(self.namespaces) * u64::from(self.pods);
         if wanted == 0 {
@@ -53,7 +54,7 @@ impl Seed {
     }
 }
 
-/// Makes all objects, several at a time.
+/// Creates all objects concurrently.
 fn post_all(client: &Client, objects: &[(String, Value)]) -> anyhow::Result<()> {
     let next = AtomicUsize::new(0);
     thread::scope(|scope| {
@@ -78,7 +79,7 @@ fn post_all(client: &Client, objects: &[(String, Value)]) -> anyhow::Result<()> 
     })
 }
 
-/// Tried again while the namespace has no service account yet.
+/// Creates an object, retrying while its namespace has no service account.
 fn post(client: &Client, path: &str, object: &Value) -> anyhow::Result<()> {
     let mut tries = 0;
     loop {

@@ -1,4 +1,4 @@
-//! Where the control plane comes from: an existing cluster, a folder of binaries, or Go modules.
+//! Selects the source of the control plane: an existing cluster, a directory of binaries, or Go modules.
 
 use std::{
     collections::BTreeMap,
@@ -9,10 +9,10 @@ use std::{
 
 use crate::{Component, go_module::GoModule};
 
-/// Names a kubeconfig of an existing cluster to test against.
+/// The environment variable with the kubeconfig path of an existing cluster to test against.
 pub const KUBECONFIG_VARIABLE: &str = "KPERF_TEST_KUBECONFIG";
 
-/// Names a folder with `etcd` and `kube-apiserver`, as envtest lays it out.
+/// The environment variable with a directory that contains `etcd` and `kube-apiserver`, as in envtest.
 pub const ASSETS_VARIABLE: &str = "KUBEBUILDER_ASSETS";
 
 /// Where a control plane comes from.
@@ -23,12 +23,12 @@ pub enum Source {
     Programs(Programs),
 }
 
-/// Programs of a control plane, by component.
+/// The paths of a control plane's binaries, by component.
 #[derive(Clone, Debug, Default)]
 pub struct Programs(BTreeMap<Component, PathBuf>);
 
 impl Programs {
-    /// The program of a component, if it is there.
+    /// The binary of a component, if available.
     pub fn get(&self, component: Component) -> Option<&Path> {
         self.0.get(&component).map(PathBuf::as_path)
     }
@@ -41,7 +41,7 @@ impl FromIterator<(Component, PathBuf)> for Programs {
 }
 
 impl Source {
-    /// Finds a source that has the `needed` components, building them when that is the way.
+    /// Finds a source that provides the `needed` components, building them if necessary.
     pub fn find(needed: &[Component]) -> Result<Self, String> {
         if let Some(kubeconfig) = variable(KUBECONFIG_VARIABLE) {
             return existing(located(Path::new(&kubeconfig)));
@@ -59,13 +59,13 @@ impl Source {
     }
 }
 
-/// An empty variable is an unset one, as for the tools these come from.
+/// Treats an empty variable as unset, like the tools that define these variables.
 fn variable(name: &str) -> Option<OsString> {
     env::var_os(name).filter(|value| !value.is_empty())
 }
 
-/// An absolute path. A relative one is meant from the current folder or, as cargo runs a package's tests in the folder
-/// of that package, from the workspace's.
+/// Makes a path absolute. A relative path is resolved against the current directory, or else against the workspace
+/// root, because cargo runs tests in their package's directory.
 fn located(path: &Path) -> PathBuf {
     let workspace = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."));
     let from_workspace = workspace.join(path);
@@ -138,7 +138,7 @@ mod tests {
 
     #[test]
     fn relative_paths_are_those_of_the_workspace() {
-        // Of this package, where its tests run, and of the workspace, where they were asked for.
+        // Relative to this package, where its tests run, and to the workspace, where cargo was invoked.
         for path in ["src/source.rs", "tests/control-plane/src/source.rs"] {
             let located = located(Path::new(path));
             assert!(located.is_absolute() && located.is_file(), "{located:?}");

@@ -1,4 +1,4 @@
-//! The fixture itself, on whatever source of a control plane there is.
+//! Tests of the control plane fixture itself, with whichever source of binaries is available.
 
 #![allow(
     clippy::unwrap_used,
@@ -13,7 +13,7 @@ use kperf_control_plane::{Client, Component, ControlPlane, Options};
 use nix::{errno::Errno, sys::signal::kill, unistd::Pid};
 use serde_json::{Value, json};
 
-/// A control plane of the test's own; none where the test is to be skipped.
+/// Starts a dedicated control plane; `None` if the test is skipped.
 fn own(options: Options) -> Option<ControlPlane> {
     ControlPlane::start_or_skip(options.own()).unwrap()
 }
@@ -45,7 +45,7 @@ fn an_api_server_with_its_etcd() {
     pods_are_admitted(&plane);
     etcd_pauses(&plane);
 
-    // The same URL and the same objects after a restart, an orderly one and one after a crash.
+    // The URL and the objects survive a restart, both after a graceful stop and after a crash.
     for stop in [ControlPlane::stop_api_server, ControlPlane::kill_api_server] {
         stop(&mut plane).unwrap();
         plane
@@ -93,7 +93,8 @@ fn rights_are_checked(plane: &ControlPlane) {
         refusal.text
     );
 
-    // What his group may do, he may do. (The roles that come with a cluster are empty until a controller fills them.)
+    // A user has the permissions of their groups. The test creates its own role, because the built-in aggregated roles
+    // are empty until a controller fills them.
     let rbac = "rbac.authorization.k8s.io";
     let role = json!({
         "apiVersion": format!("{rbac}/v1"),
@@ -135,8 +136,8 @@ fn pods_are_admitted(plane: &ControlPlane) {
 }
 
 fn etcd_pauses(plane: &ControlPlane) {
-    // Read from etcd, not from a cache; and given up by the server, with an answer or by hanging up, so that the
-    // test need not wait long.
+    // This request is served from etcd, not from a cache. The server gives up after 1 s, with an error response or by
+    // closing the connection, which keeps the test short.
     let namespace = "/api/v1/namespaces/default?timeout=1s";
     let reads = |plane: &ControlPlane| {
         let answer = plane.client().unwrap().get(namespace);
@@ -213,7 +214,7 @@ fn virtual_nodes_run_pods() {
         assert!(pod["status"]["podIP"].is_string(), "{pod}");
     }
 
-    // Gone with their owner, and with the grace that a kubelet would take.
+    // The pods are garbage-collected with their owner, and terminate gracefully as with a real kubelet.
     admin
         .delete(&format!("{deployments}/web"))
         .unwrap()

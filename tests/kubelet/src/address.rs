@@ -1,4 +1,4 @@
-//! Addresses of pods and nodes, all on loopback.
+//! Allocates loopback IP addresses for pods and nodes.
 
 use std::{
     collections::BTreeSet,
@@ -8,12 +8,12 @@ use std::{
 
 use anyhow::Context as _;
 
-/// The port of real kubelets. Bound at one address of a block, it marks the block as taken.
+/// The kubelet port. Binding it on one address of a block reserves the block.
 const PORT: u16 = 10250;
-/// The last numbers of a block are those of nodes.
+/// The last octet of the first node's address. Nodes use the top of a block.
 const FIRST_NODE: u8 = 200;
 
-/// 127.0.x.1 to 127.0.x.253; no other kubelet of this machine has the same x.
+/// The addresses 127.0.x.1 to 127.0.x.253, where x is unique among the kubelets on this host.
 #[derive(Debug)]
 pub(crate) struct Block {
     third: u8,
@@ -23,7 +23,7 @@ pub(crate) struct Block {
 
 impl Block {
     pub(crate) fn take() -> anyhow::Result<Self> {
-        // 127.0.0.x is in use by others.
+        // Other programs use 127.0.0.x.
         (1..=254)
             .find_map(|third| {
                 let taken = TcpListener::bind((Ipv4Addr::new(127, 0, third, 254), PORT)).ok()?;
@@ -36,7 +36,7 @@ impl Block {
             .context("every block of loopback addresses is taken (port 10250 of 127.0.x.254)")
     }
 
-    /// That of the i-th node.
+    /// The address of the node with this index.
     pub(crate) fn node(&self, index: u8) -> anyhow::Result<Ipv4Addr> {
         let last = FIRST_NODE
             .checked_add(index)
@@ -45,14 +45,14 @@ impl Block {
         Ok(Ipv4Addr::new(127, 0, self.third, last))
     }
 
-    /// All that pods may get.
+    /// All addresses that can be allocated to pods.
     pub(crate) fn of_pods(&self) -> Vec<Ipv4Addr> {
         (1..FIRST_NODE)
             .map(|last| Ipv4Addr::new(127, 0, self.third, last))
             .collect()
     }
 
-    /// An address that no other pod has, to be given back.
+    /// Allocates an unused pod address. The caller must return it with [`Self::release`].
     pub(crate) fn take_pod(&self) -> Option<Ipv4Addr> {
         let mut pods = self.pods.lock().ok()?;
         let last = (1..FIRST_NODE).find(|last| !pods.contains(last))?;

@@ -1,4 +1,4 @@
-//! Requests that the fixture's client lacks: patches, and deletions of exactly one object.
+//! Requests that the fixture's client lacks (patches, and deletes with options), and helpers for API objects.
 
 use std::time::Duration;
 
@@ -8,7 +8,6 @@ use serde_json::Value;
 
 const LIMIT: Duration = Duration::from_secs(15);
 
-/// How a patch is written.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Patch {
     Merge,
@@ -53,26 +52,26 @@ fn send(
     })
 }
 
-/// Now, as the API writes it.
+/// The current time in the API's `Time` format.
 pub(crate) fn now() -> String {
     jiff::Timestamp::now()
         .strftime("%Y-%m-%dT%H:%M:%SZ")
         .to_string()
 }
 
-/// Now, as leases write it.
+/// The current time in the `MicroTime` format that leases use.
 pub(crate) fn now_micro() -> String {
     jiff::Timestamp::now()
         .strftime("%Y-%m-%dT%H:%M:%S.%6fZ")
         .to_string()
 }
 
-/// A text of an object, empty when there is none.
+/// The value as a string; empty if it is not a string.
 pub(crate) fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
 }
 
-/// A list of an object, empty when there is none.
+/// The value as an array; empty if it is not an array.
 pub(crate) fn list(value: &Value) -> &[Value] {
     value.as_array().map_or(&[], Vec::as_slice)
 }

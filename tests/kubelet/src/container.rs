@@ -1,4 +1,4 @@
-//! A container: a process with whatever it starts, in a group of its own.
+//! A container: a process and its children, in their own process group.
 
 use std::{
     fs::{self, File},
@@ -18,14 +18,13 @@ use serde_json::Value;
 
 use crate::{api, environment::Variables};
 
-/// Wait before the first restart, doubled for each further one, and the longest wait. Kubernetes' own are 10 s and 5
-/// min.
+/// The initial restart delay, which doubles with each restart, and the maximum delay. Kubernetes uses 10 s and 5 min.
 const BACK_OFF: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(10));
 
-/// Most bytes of a log that a status has, as in Kubernetes.
+/// Maximum number of log bytes in a termination message, as in Kubernetes.
 const LAST_WORDS_BYTES: usize = 2048;
 
-/// A command with all its values looked up.
+/// A container's command with all references resolved.
 #[derive(Clone, Debug)]
 pub(crate) struct Invocation {
     pub(crate) words: Vec<String>,
@@ -33,7 +32,7 @@ pub(crate) struct Invocation {
     pub(crate) working_folder: PathBuf,
 }
 
-/// How far a container is.
+/// The state of a container.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum State {
     Waiting { reason: String, message: String },
@@ -41,10 +40,10 @@ pub(crate) enum State {
     Terminated(Exit),
 }
 
-/// How a container ended.
+/// How a container terminated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Exit {
-    /// As shells have it: 128 and the signal, if it was one.
+    /// The exit code, or 128 plus the signal number, as in a shell.
     pub(crate) code: i32,
     pub(crate) reason: String,
     pub(crate) message: String,
@@ -58,7 +57,7 @@ pub(crate) struct Container {
     pub(crate) state: State,
     pub(crate) last: Option<Exit>,
     pub(crate) restarts: u32,
-    /// When a waiting container may be started again.
+    /// The earliest time at which a waiting container may be restarted.
     pub(crate) not_before: Option<Instant>,
     process: Option<(Child, ProcessGroup)>,
     log: PathBuf,
@@ -91,7 +90,7 @@ impl Container {
         };
     }
 
-    /// Why it cannot ever be started, as a reason and a message of a real kubelet.
+    /// If the container can never start, returns the reason and message that a real kubelet would report.
     pub(crate) fn cannot_start(&self) -> Option<(&'static str, String)> {
         let image = api::text(&self.spec["image"]);
         let registry = image.split(['/', ':']).next().unwrap_or_default();
@@ -105,7 +104,8 @@ impl Container {
         })
     }
 
-    /// Starts it. What cannot be executed ends at once, as in a container runtime.
+    /// Starts the container. If the command cannot be executed, the container terminates immediately, as in a container
+    /// runtime.
     pub(crate) fn start(&mut self, what: &Invocation, log: &Path, folder: &Path) {
         let started = api::now();
         self.log = log.to_owned();
@@ -124,7 +124,7 @@ impl Container {
         }
     }
 
-    /// Checks for the end of the process; returns true if something changed.
+    /// Checks whether the process has exited. Returns true if the state changed.
     pub(crate) fn look(&mut self) -> bool {
         let Some((child, _)) = &mut self.process else {
             return false;
@@ -132,7 +132,7 @@ impl Container {
         let Ok(Some(status)) = child.try_wait() else {
             return false;
         };
-        // Whatever it started ends with it, as with the first process of a container.
+        // Dropping the process group kills all children, as when a container's PID 1 exits.
         self.process = None;
         let started = match &self.state {
             State::Running { since } => since.clone(),
@@ -153,7 +153,7 @@ impl Container {
         true
     }
 
-    /// The end of its log, if the manifest wants it in the status.
+    /// The end of the log, if `terminationMessagePolicy` requests it.
     fn last_words(&self) -> String {
         if self.spec["terminationMessagePolicy"] != "FallbackToLogsOnError" {
             return String::new();
@@ -178,7 +178,7 @@ impl Container {
         self.process.is_some()
     }
 
-    /// Has it started again, after a while.
+    /// Schedules a restart with exponential backoff.
     pub(crate) fn restart_later(&mut self) {
         let (first, last) = BACK_OFF;
         let pause = first.saturating_mul(1 << self.restarts.min(10)).min(last);
@@ -192,17 +192,17 @@ impl Container {
         self.waits("CrashLoopBackOff", message);
     }
 
-    /// Asks its process to end.
+    /// Sends SIGTERM to the process.
     pub(crate) fn terminate(&self) {
         if let Some((child, _)) = &self.process
             && let Ok(id) = i32::try_from(child.id())
         {
-            // The process has not been waited for, so its id cannot be another's yet.
+            // The process has not been reaped, so its PID cannot have been reused.
             kill(Pid::from_raw(id), Signal::SIGTERM).ok();
         }
     }
 
-    /// Ends everything of it, and waits.
+    /// Kills the process and its children, and reaps the process.
     pub(crate) fn kill(&mut self) {
         if let Some((child, _)) = &mut self.process {
             child.kill().ok();

@@ -1,4 +1,4 @@
-//! The variables of a container, and `$(NAME)` in its command.
+//! A container's environment variables, and the expansion of `$(NAME)` in its command.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::{api, volumes};
 
 pub(crate) type Variables = BTreeMap<String, String>;
 
-/// The variables of the container's `env` and `envFrom`, on top of `given`. The pod must have its address.
+/// Resolves the container's `env` and `envFrom` on top of `base`. The pod's IP must already be set.
 pub(crate) fn variables(
     client: &Client,
     pod: &Value,
@@ -71,7 +71,7 @@ fn from(client: &Client, pod: &Value, source: &Value) -> anyhow::Result<Option<S
     bail!("an unknown source: {source}");
 }
 
-/// A field of a pod, as the downward API has it.
+/// Resolves a downward API field path.
 pub(crate) fn field(pod: &Value, path: &str) -> anyhow::Result<String> {
     let metadata = &pod["metadata"];
     for (of, values) in [
@@ -98,7 +98,7 @@ pub(crate) fn field(pod: &Value, path: &str) -> anyhow::Result<String> {
     Ok(api::text(value).to_owned())
 }
 
-/// Replaces `$(NAME)` where there is such a variable; `$$` stands for `$`.
+/// Replaces `$(NAME)` if the variable is defined, and unescapes `$$` to `$`.
 pub(crate) fn expand(text: &str, variables: &Variables) -> String {
     let mut expanded = String::with_capacity(text.len());
     let mut rest = text;

@@ -1,4 +1,4 @@
-//! The kubelet that a test keeps, and its thread, which starts one for each pod.
+//! The kubelet handle that a test holds, and the dispatcher thread that starts a worker for each pod.
 
 use std::{
     collections::HashMap,
@@ -28,12 +28,12 @@ use crate::{
     watch::{self, Event},
 };
 
-/// Between two renewals of the nodes' leases.
+/// Interval between renewals of the node leases.
 const RENEWAL: Duration = Duration::from_secs(10);
-/// Between two checks of threads for their end.
+/// Interval at which threads check whether to stop.
 pub(crate) const TICK: Duration = Duration::from_millis(20);
 
-/// Runs the pods of its nodes. Their processes end when it is dropped, and also with the process of the test.
+/// Runs the pods of its nodes. Their processes are killed when it is dropped or when the test process exits.
 #[derive(Debug)]
 pub struct Kubelet {
     shared: Arc<Shared>,
@@ -42,7 +42,7 @@ pub struct Kubelet {
     thread: Option<JoinHandle<()>>,
 }
 
-/// What the threads of a kubelet share. Its folder goes when the last one does.
+/// State shared by a kubelet's threads. Its directory is deleted when the last thread exits.
 #[derive(Debug)]
 pub(crate) struct Shared {
     pub(crate) client: Client,
@@ -50,7 +50,7 @@ pub(crate) struct Shared {
     pub(crate) url: String,
     pub(crate) block: Block,
     pub(crate) stop: AtomicBool,
-    /// Removes the folder when the process of the test is killed.
+    /// Deletes the directory if the test process is killed.
     _guardian: ProcessGroup,
     folder: TempDir,
 }
@@ -60,12 +60,12 @@ impl Shared {
         self.stop.load(Ordering::Relaxed)
     }
 
-    /// Where the programs that every image has are.
+    /// The directory of the binaries that are available in every container.
     pub(crate) fn programs(&self) -> PathBuf {
         self.folder.path().join("bin")
     }
 
-    /// A folder for what a pod needs as long as it is there.
+    /// The directory for a pod's files, which lasts as long as the pod.
     pub(crate) fn pod_folder(&self, uid: &str) -> PathBuf {
         self.folder.path().join("pods").join(uid)
     }
@@ -80,8 +80,8 @@ impl Shared {
 }
 
 impl Kubelet {
-    /// Registers the nodes, waits until they can be used, and begins to run what is bound to them. Needs a controller
-    /// manager.
+    /// Registers the nodes, waits until they are schedulable, and starts running the pods that are bound to them.
+    /// Requires a controller manager.
     pub fn start(plane: &ControlPlane, nodes: Nodes) -> anyhow::Result<Self> {
         ensure!(
             !plane.is_external(),
@@ -105,7 +105,7 @@ impl Kubelet {
         node::until_usable(&shared.client, &registered)?;
         let (events, inbox) = mpsc::channel();
         let for_watch = Arc::clone(&shared);
-        // Not waited for: it ends at the end of its present watch at the latest, and has no processes.
+        // The watch thread is not joined: it owns no processes, and exits at the latest when its current watch ends.
         let for_kubelet = events.clone();
         thread::spawn(move || watch::follow(&for_watch, &events));
         let mut dispatcher = Dispatcher {
@@ -122,18 +122,16 @@ impl Kubelet {
         })
     }
 
-    /// Names of its nodes.
     pub fn node_names(&self) -> Vec<String> {
         self.nodes.iter().map(|node| node.name.clone()).collect()
     }
 
-    /// All addresses that its pods may get, for certificates: names of services become these.
+    /// All addresses that can be allocated to pods. Use them in certificates, because Service names resolve to them.
     pub fn pod_addresses(&self) -> Vec<Ipv4Addr> {
         self.shared.block.of_pods()
     }
 
-    /// What a container has written to its standard output and error so far, over all its starts and those of its
-    /// namesakes.
+    /// A container's stdout and stderr so far, across restarts and across pods of the same name.
     pub fn log(&self, namespace: &str, pod: &str, container: &str) -> anyhow::Result<String> {
         let path = self.shared.log_file(namespace, pod, container);
         let bytes = fs::read(path)
@@ -141,14 +139,14 @@ impl Kubelet {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    /// Kills the containers of a pod without a word, as when memory runs out; the pod's restart policy holds.
+    /// Kills a pod's containers without warning, like the OOM killer. The pod's restart policy applies.
     pub fn crash(&self, namespace: &str, pod: &str) {
         let name = (namespace.to_owned(), pod.to_owned());
-        // Without its thread there is nothing to kill.
+        // If the dispatcher has exited, there is nothing to kill.
         self.events.send(Event::Crash(name)).ok();
     }
 
-    /// Where it keeps logs and volumes.
+    /// The directory with logs and volumes.
     pub fn folder(&self) -> &Path {
         self.shared.folder.path()
     }
@@ -163,12 +161,12 @@ impl Drop for Kubelet {
     }
 }
 
-/// An order to the thread of a pod.
+/// A command for a pod's worker thread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Order {
-    /// To end within the grace.
+    /// Terminate within this grace period.
     Terminate(Duration),
-    /// It is no longer there.
+    /// The pod has been removed from the API server.
     Kill,
     Crash,
 }

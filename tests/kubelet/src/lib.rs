@@ -1,9 +1,9 @@
-//! A small kubelet for tests: it registers nodes with a real control plane, and runs the containers of their pods as
-//! processes of this machine.
+//! A minimal kubelet for tests. It registers nodes with a real control plane and runs the containers of their pods as
+//! local processes.
 //!
-//! `watch` brings the pods of all nodes → `kubelet` gives each one a thread → `pod` leads it through its life with
-//! `volumes` (its files), `environment` (its variables), `container` (its processes) and tells the API server about
-//! it with `status`. `node` keeps the nodes alive.
+//! `watch` streams the pods of all nodes, and `kubelet` starts a thread for each pod. `pod` drives the pod's lifecycle
+//! using `volumes` (files), `environment` (variables) and `container` (processes), and reports it to the API server
+//! through `status`. `node` registers the nodes and renews their leases.
 //!
 //! ```no_run
 //! use kperf_control_plane::{Component, ControlPlane, Options};
@@ -12,7 +12,7 @@
 //! let options = Options::api_server()
 //!     .with(Component::ControllerManager)
 //!     .with(Component::Scheduler)
-//!     .own();
+//!     .dedicated();
 //! let Some(plane) = ControlPlane::start_or_skip(options)? else {
 //!     return Ok(());
 //! };
@@ -21,25 +21,25 @@
 //! # anyhow::Ok(())
 //! ```
 //!
-//! Images are not looked at: a container needs a `command`, and [`Nodes::program`] says what a name in it means. (An
-//! image of a registry under `.invalid` cannot be pulled, as on a real node.) kwok must not run beside it, since it
-//! plays the kubelet of every node there is.
+//! Images are ignored: every container needs a `command`, and [`Nodes::program`] maps a command name to a local binary.
+//! As on a real node, an image from a registry under `.invalid` fails to pull. Do not run kwok in the same cluster,
+//! because it acts as the kubelet of every node.
 //!
-//! # What differs from containers
+//! # Differences from real containers
 //!
-//! Processes see the files, names and users of this machine, so that what a container would find at fixed places is
-//! brought to it otherwise:
+//! Processes see the host's files, DNS and users. Whatever a container would find at a fixed location is therefore
+//! provided in another way:
 //!
-//! | in a container | here |
+//! | in a container | in this kubelet |
 //! | --- | --- |
-//! | a volume at its `mountPath` | a folder elsewhere; the `mountPath` is replaced by it wherever it stands in command, arguments, variables and working directory as a path of its own or the beginning of one (`/etc/app`, `--tls=/etc/app/tls.crt`, `sh -c "cat /etc/app/x"`) |
-//! | the service account's token, which clients look for in `/var/run/secrets` | as any volume, and in a kubeconfig that the variable `KUBECONFIG` names, unless the container has set that |
-//! | cluster DNS | `NAME.NAMESPACE.svc` (and with `.cluster.local`) of a service with a selector is replaced by the address of a running pod, or of the pod itself if it is one of the service; the container starts when there is one |
-//! | an address of its own | one of its own on loopback, 127.0.x.y; what listens on 0.0.0.0 listens on those of all pods |
-//! | addresses of services | nobody answers: what goes by a name goes straight to the pod |
-//! | root file system, user, capabilities, limits, probes, hooks | none; a container is ready when it runs |
+//! | a volume at its `mountPath` | a directory elsewhere; its path replaces the `mountPath` wherever that appears as a whole path or a path prefix in the command, arguments, variables or working directory (`/etc/app`, `--tls=/etc/app/tls.crt`, `sh -c "cat /etc/app/x"`) |
+//! | the service account token in `/var/run/secrets` | handled like any volume, and also provided as a kubeconfig in `KUBECONFIG`, unless the container sets that variable |
+//! | cluster DNS | `NAME.NAMESPACE.svc` (with or without `.cluster.local`) of a Service with a selector is replaced with the IP of a running pod, or with the pod's own IP if the Service selects it; the container starts once there is such a pod |
+//! | a pod IP | a unique loopback address, 127.0.x.y; a process that listens on 0.0.0.0 listens on the IPs of all pods |
+//! | Service IPs | unreachable; Service names resolve directly to a pod |
+//! | root file system, user, capabilities, limits, probes, hooks | not supported; a container is ready as soon as it runs |
 //!
-//! Logs are files, which outlive their pods ([`Kubelet::log`]); the API server cannot ask for them.
+//! Logs are files that outlive their pods (see [`Kubelet::log`]). They are not available through the API server.
 
 mod address;
 mod api;

@@ -1,5 +1,4 @@
-//! Names of services, replaced by the address of a pod: there is no cluster DNS here, and nobody answers at the
-//! addresses of services.
+//! Replaces Service DNS names with pod IPs, because there is no cluster DNS and Service IPs are unreachable.
 
 use anyhow::bail;
 use kperf_control_plane::Client;
@@ -10,7 +9,7 @@ use crate::api;
 const SUFFIX: &str = ".svc";
 const LONG_SUFFIX: &str = ".svc.cluster.local";
 
-/// The text with every `NAME.NAMESPACE.svc` replaced. `asking` is the pod whose container it is for.
+/// Replaces every `NAME.NAMESPACE.svc` in the text. `requester` is the pod that the text belongs to.
 pub(crate) fn resolve(client: &Client, asking: &Value, text: &str) -> anyhow::Result<String> {
     let mut resolved = String::with_capacity(text.len());
     let mut rest = text;
@@ -34,7 +33,7 @@ fn is_of_name(c: char) -> bool {
     c.is_ascii_alphanumeric() || matches!(c, '-' | '.' | '_')
 }
 
-/// Name and namespace of a service's full name.
+/// Parses a Service DNS name into the name and the namespace.
 fn service(word: &str) -> Option<(&str, &str)> {
     let stem = word
         .strip_suffix(LONG_SUFFIX)
@@ -50,7 +49,8 @@ fn address(client: &Client, asking: &Value, name: &str, namespace: &str) -> anyh
     let Some(selector) = service["spec"]["selector"].as_object() else {
         bail!("{name}.{namespace}{SUFFIX}: a service without a selector");
     };
-    // A container may name its own service, whose pod cannot be ready before it runs.
+    // A container may refer to its own Service. Its pod cannot be ready before the container starts, so do not wait for
+    // it.
     let metadata = &asking["metadata"];
     let is_own = metadata["namespace"] == namespace
         && selector

@@ -1,4 +1,4 @@
-//! Nodes: registered once, kept alive by their leases.
+//! Registers nodes and renews their leases.
 
 use std::{
     collections::BTreeMap,
@@ -21,7 +21,7 @@ const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/le
 
 const USABLE_WITHIN: Duration = Duration::from_secs(60);
 
-/// The nodes of a kubelet: how many, what is written on them, what is installed on them.
+/// Configures a kubelet's nodes: their number, labels, taints and installed programs.
 #[derive(Clone, Debug, Default)]
 pub struct Nodes {
     pub(crate) count: u8,
@@ -32,7 +32,7 @@ pub struct Nodes {
 }
 
 impl Nodes {
-    /// `node-0`, `node-1`, …, each in a zone of its own: `zone-a`, `zone-b`, `zone-c`, and again `zone-a`.
+    /// Nodes named `node-0`, `node-1`, …, assigned round-robin to the zones `zone-a`, `zone-b` and `zone-c`.
     pub fn new(count: u8) -> Self {
         Self {
             count,
@@ -41,27 +41,27 @@ impl Nodes {
         }
     }
 
-    /// Another beginning of their names.
+    /// Sets the prefix of the node names.
     pub fn named(mut self, prefix: impl Into<String>) -> Self {
         self.prefix = prefix.into();
         self
     }
 
-    /// A label of all of them.
+    /// Adds a label to all nodes.
     pub fn label(mut self, key: impl Into<String>, value: impl Into<String>) -> Self {
         self.labels.insert(key.into(), value.into());
         self
     }
 
-    /// A taint of all of them that keeps pods off which do not tolerate it.
+    /// Adds a `NoSchedule` taint to all nodes.
     pub fn taint(mut self, key: &str, value: &str) -> Self {
         let taint = json!({"key": key, "value": value, "effect": "NoSchedule"});
         self.taints.push(taint);
         self
     }
 
-    /// What a name as the first word of a command means, as if it were in every image. All else is looked up as in
-    /// the process of the test.
+    /// Maps a command name to a binary, as if it were installed in every image. Other names are looked up in the test
+    /// process's `PATH`.
     pub fn program(mut self, name: impl Into<String>, path: impl Into<PathBuf>) -> Self {
         self.programs.insert(name.into(), path.into());
         self
@@ -72,7 +72,7 @@ impl Nodes {
     }
 }
 
-/// A node that is registered.
+/// A registered node.
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
     pub(crate) name: String,
@@ -112,7 +112,7 @@ pub(crate) fn register(client: &Client, nodes: &Nodes, block: &Block) -> anyhow:
         .collect()
 }
 
-/// Waits until the scheduler may use all nodes: new ones have a taint until a controller has seen that they are ready.
+/// Waits until all nodes are schedulable. A new node is tainted until a controller sees that it is ready.
 pub(crate) fn until_usable(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
     let end = Instant::now() + USABLE_WITHIN;
     for node in nodes {
@@ -136,7 +136,6 @@ pub(crate) fn until_usable(client: &Client, nodes: &[Node]) -> anyhow::Result<()
     Ok(())
 }
 
-/// Says that all nodes are still there.
 pub(crate) fn renew(client: &Client, nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
         let renewed = json!({"spec": {"renewTime": api::now_micro()}});

@@ -1,19 +1,19 @@
-//! Paths of containers in texts, replaced by where the files really are.
+//! Rewrites container paths in strings to the host paths of their volumes.
 
 use std::path::PathBuf;
 
-/// Where volumes are mounted, and what is there.
+/// Pairs of mount path and host path.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Mounts(Vec<(String, PathBuf)>);
 
 impl Mounts {
-    /// The longest path first, so that a mount inside of another is found.
+    /// Sorts the longest paths first, so that nested mounts take precedence.
     pub(crate) fn new(mut mounts: Vec<(String, PathBuf)>) -> Self {
         mounts.sort_by_key(|(path, _)| std::cmp::Reverse(path.len()));
         Self(mounts)
     }
 
-    /// The real place of a path of the container, if it is in a mount.
+    /// Translates a container path to a host path, if it is inside a mount.
     pub(crate) fn real(&self, path: &str) -> Option<PathBuf> {
         self.0.iter().find_map(|(mount, real)| {
             let rest = path.strip_prefix(mount.as_str())?;
@@ -24,7 +24,7 @@ impl Mounts {
         })
     }
 
-    /// The text with every path in a mount replaced.
+    /// Replaces every container path in the text that is inside a mount.
     pub(crate) fn rewrite(&self, text: &str) -> String {
         let mut rewritten = String::with_capacity(text.len());
         let mut rest = text;
@@ -49,7 +49,7 @@ impl Mounts {
         rewritten
     }
 
-    /// Length of the mount that a text begins with, and its real place.
+    /// If the text starts with a mount path, returns the length of that path and the mount's host path.
     fn at_start(&self, text: &str) -> Option<(usize, String)> {
         self.0.iter().find_map(|(mount, real)| {
             let rest = text.strip_prefix(mount.as_str())?;
@@ -62,7 +62,7 @@ impl Mounts {
     }
 }
 
-/// True if a character continues a path, or a name in front of which a slash means something else.
+/// Whether a character can be part of a path or host name. A slash after such a character does not start a new path.
 fn is_of_path(c: char) -> bool {
     c.is_alphanumeric() || matches!(c, '/' | '.' | '_' | '-' | '~')
 }

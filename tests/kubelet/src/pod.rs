@@ -1,4 +1,4 @@
-//! The life of one pod, on a thread of its own.
+//! The lifecycle of one pod, which runs on its own thread.
 
 use std::{
     fs,
@@ -24,9 +24,9 @@ use crate::{
     volumes::{self, Volumes},
 };
 
-/// Wait before a missing object is read again.
+/// Delay before a missing object is read again.
 const RETRY: Duration = Duration::from_millis(200);
-/// Where clients look for the token of their service account.
+/// The path at which clients expect the service account token.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 const LIMIT_OF_GRACE: Duration = Duration::from_secs(3600);
 
@@ -61,17 +61,17 @@ struct Pod<'a> {
     volumes: Option<Volumes>,
     init: Vec<Container>,
     main: Vec<Container>,
-    /// The last status that the API server took.
+    /// The last status that the API server accepted.
     told: Value,
-    /// True if the pod had ended before this kubelet saw it: there is nothing to run and nothing to write.
+    /// Whether the pod had finished before this kubelet saw it. If so, there is nothing to run or report.
     was_over: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Step {
-    /// Look again after a while.
+    /// Sync again after this delay.
     Wait(Duration),
-    /// Wait for the deletion.
+    /// The pod has finished; wait for its deletion.
     Over,
 }
 
@@ -180,7 +180,7 @@ impl<'a> Pod<'a> {
         }
     }
 
-    /// Starts a container, looks at it, has it restarted.
+    /// Starts, polls or restarts a container as needed. Returns the delay until the next sync.
     fn lead(&mut self, which: Which) -> Duration {
         let policy = self.policy().to_owned();
         let invocation = {
@@ -193,7 +193,7 @@ impl<'a> Pod<'a> {
                 let again = match policy.as_str() {
                     "Never" => false,
                     "OnFailure" => exit.code != 0,
-                    // An init container that is done stays so.
+                    // An init container that has succeeded is never restarted.
                     _ => exit.code != 0 || matches!(which, Which::Main(_)),
                 };
                 if again {
@@ -253,7 +253,7 @@ impl<'a> Pod<'a> {
         Ok(())
     }
 
-    /// Looks everything up that a container's command needs.
+    /// Resolves a container's command, environment and working directory.
     fn invocation(&self, container: &Value) -> anyhow::Result<Invocation> {
         let client = &self.shared.client;
         let volumes = self.volumes.as_ref().context("no volumes")?;
@@ -271,7 +271,7 @@ impl<'a> Pod<'a> {
             .flat_map(|key| api::list(&container[key]))
             .map(|word| here(&environment::expand(api::text(word), &variables)))
             .collect::<anyhow::Result<_>>()?;
-        // Paths in the manifest are those of a container; given variables have those of this machine.
+        // Only values from the manifest contain container paths. The base variables already have host paths.
         let given = self.given();
         let variables = variables
             .iter()
@@ -296,7 +296,7 @@ impl<'a> Pod<'a> {
         })
     }
 
-    /// Variables that every container has.
+    /// The variables that every container gets.
     fn given(&self) -> Variables {
         let path = std::env::var("PATH").unwrap_or_default();
         let path = format!("{}:{path}", self.shared.programs().display());
@@ -330,11 +330,11 @@ impl<'a> Pod<'a> {
         .to_string()
     }
 
-    /// Writes the status if it has changed. A failed write is repeated with the next step.
+    /// Reports the status if it has changed. A failed write is retried on the next sync.
     fn tell(&mut self) {
         let phase = status::phase(&self.init, &self.main, self.policy());
         let status = status::status(&self.place, &self.init, &self.main, phase);
-        // The times of conditions differ always.
+        // Ignore the conditions in the comparison, because their timestamps always differ.
         let mut news = status.clone();
         news["status"]["conditions"] = Value::Null;
         if news == self.told || self.was_over {
@@ -352,7 +352,7 @@ impl<'a> Pod<'a> {
         }
     }
 
-    /// TERM, the grace, KILL, and the news that the pod is no longer.
+    /// Sends SIGTERM, waits for the grace period, sends SIGKILL, and then deletes the pod object.
     fn terminate(&mut self, grace: Duration, orders: &Receiver<Order>) {
         let mut end = Instant::now() + grace.min(LIMIT_OF_GRACE);
         for container in self.containers() {
@@ -367,7 +367,7 @@ impl<'a> Pod<'a> {
                 break;
             }
             match orders.recv_timeout(TICK) {
-                // A second deletion may shorten the grace.
+                // A second delete request may shorten the grace period.
                 Ok(Order::Terminate(grace)) => {
                     end = end.min(Instant::now() + grace.min(LIMIT_OF_GRACE))
                 }
@@ -385,7 +385,7 @@ impl<'a> Pod<'a> {
                 "preconditions": {"uid": self.object["metadata"]["uid"]},
             });
             match api::delete(&self.shared.client, &self.path(), &options) {
-                // Another pod has its name by now.
+                // The pod is already gone, or another pod now has its name.
                 Ok(answer) if matches!(answer.status, 404 | 409) => return,
                 Ok(answer) if answer.status < 300 => return,
                 Ok(answer) => eprintln!("kubelet: deleting {:?}: {}", self.name(), answer.text),
@@ -401,7 +401,7 @@ impl<'a> Pod<'a> {
         self.init.iter_mut().chain(&mut self.main)
     }
 
-    /// Ends what still runs, and removes the volumes.
+    /// Kills any remaining processes and deletes the volumes.
     fn end(&mut self) {
         for container in self.containers() {
             container.kill();

@@ -1,4 +1,4 @@
-//! The status of a pod, as the API server gets it.
+//! Builds the pod status that is reported to the API server.
 
 use std::net::Ipv4Addr;
 
@@ -9,7 +9,7 @@ use crate::{
     container::{Container, Exit, State},
 };
 
-/// Where a pod is, and since when.
+/// A pod's host IP, pod IP and start time.
 #[derive(Clone, Debug)]
 pub(crate) struct Place {
     pub(crate) node: Ipv4Addr,
@@ -17,7 +17,7 @@ pub(crate) struct Place {
     pub(crate) started: String,
 }
 
-/// How far a pod is, from its containers and their restart policy.
+/// Derives a pod's phase from its containers and restart policy.
 pub(crate) fn phase(init: &[Container], main: &[Container], policy: &str) -> &'static str {
     let failed = |container: &Container| container.exit().is_some_and(|exit| exit.code != 0);
     if init.iter().any(failed) && policy == "Never" {

@@ -1,4 +1,4 @@
-//! The files of a pod: each volume is a folder.
+//! A pod's volumes, each of which is a host directory.
 
 use std::{
     collections::BTreeMap,
@@ -17,10 +17,10 @@ use crate::{api, environment::field, paths::Mounts};
 
 const DEFAULT_MODE: u32 = 0o644;
 
-/// Where a pod's volumes are, by name.
+/// The host directories of a pod's volumes, by name.
 pub(crate) type Volumes = BTreeMap<String, PathBuf>;
 
-/// Makes all volumes of a pod in a folder; what is there already is written again.
+/// Creates all volumes of a pod in a directory, overwriting existing files.
 pub(crate) fn make(client: &Client, pod: &Value, folder: &Path) -> anyhow::Result<Volumes> {
     let mut volumes = Volumes::new();
     for volume in api::list(&pod["spec"]["volumes"]) {
@@ -33,7 +33,7 @@ pub(crate) fn make(client: &Client, pod: &Value, folder: &Path) -> anyhow::Resul
     Ok(volumes)
 }
 
-/// The mounts of a container.
+/// Resolves a container's volume mounts.
 pub(crate) fn mounts(container: &Value, volumes: &Volumes) -> anyhow::Result<Mounts> {
     let mounts = api::list(&container["volumeMounts"]).iter().map(|mount| {
         let name = api::text(&mount["name"]);
@@ -73,7 +73,7 @@ fn mode(value: &Value) -> u32 {
         .unwrap_or(DEFAULT_MODE)
 }
 
-/// One source of a projected volume, or one that is the whole volume.
+/// Writes the files of one volume source, which is part of a projected volume or a volume by itself.
 fn project(
     client: &Client,
     pod: &Value,
@@ -85,7 +85,7 @@ fn project(
     for (kind, resource) in [("configMap", "configmaps"), ("secret", "secrets")] {
         let source = &source[kind];
         if source.is_object() {
-            // A volume says secretName, a projection says name.
+            // A secret volume uses `secretName`, while a projection uses `name`.
             let name = source["name"].as_str().or(source["secretName"].as_str());
             let optional = source["optional"] == true;
             let name = name.context("a name is missing")?;
@@ -114,7 +114,7 @@ fn project(
     bail!("an unknown source: {source}");
 }
 
-/// The keys of a ConfigMap or Secret, or those that `items` selects, as files.
+/// Writes the keys of a ConfigMap or Secret as files: all keys, or those that `items` selects.
 fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<()> {
     if source["items"].is_array() {
         for item in api::list(&source["items"]) {
@@ -136,10 +136,10 @@ fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<
     Ok(())
 }
 
-/// What a ConfigMap or Secret holds.
+/// The contents of a ConfigMap or Secret.
 pub(crate) type Data = BTreeMap<String, Vec<u8>>;
 
-/// Reads a ConfigMap or Secret; one that is not there is empty if it is `optional`.
+/// Reads a ConfigMap or Secret. A missing object is treated as empty if it is `optional`.
 pub(crate) fn data(
     client: &Client,
     namespace: &str,
@@ -199,13 +199,13 @@ fn request_token(
     Ok(token.context("an answer without a token")?.to_owned())
 }
 
-/// A path in a volume, which must not lead out of it.
+/// Joins a path to a volume's directory. Rejects paths that escape the volume.
 fn inside(place: &Path, path: &str) -> anyhow::Result<PathBuf> {
     let stays = Path::new(path)
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
     ensure!(stays, "{path:?} leads out of its volume");
-    // Joined with nothing, it would end in a slash.
+    // Joining an empty path would add a trailing slash.
     Ok(if path.is_empty() {
         place.to_owned()
     } else {
@@ -217,7 +217,7 @@ fn write(path: &Path, bytes: &[u8], mode: u32) -> anyhow::Result<()> {
     if let Some(folder) = path.parent() {
         fs::create_dir_all(folder)?;
     }
-    // Not readable by others at any time.
+    // Create the file with mode 0600, so that other users cannot read it before its final mode is set.
     let mut file = File::options()
         .write(true)
         .create(true)

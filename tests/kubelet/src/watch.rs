@@ -1,4 +1,4 @@
-//! Pods of the cluster, as they come, change and go.
+//! Lists and watches all pods of the cluster.
 
 use std::{
     io::{BufRead as _, BufReader},
@@ -12,24 +12,24 @@ use serde_json::Value;
 
 use crate::{api, kubelet::Shared};
 
-/// How long a watch lasts before it is begun anew, and thus how long its thread may outlive the kubelet.
+/// The timeout of each watch request. It also bounds how long the watch thread can outlive the kubelet.
 const WATCH_SECONDS: u64 = 2;
 
-/// What has happened to pods.
+/// An event for the dispatcher.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// All there are: those not among them are gone.
+    /// The complete list of pods. Any pod that is not listed has been deleted.
     Listed(Vec<Value>),
     Changed(Value),
     Gone(Value),
-    /// Not of the API: the test wants the containers of this pod to die, by namespace and name.
+    /// Not a watch event: the test requests a crash of the pod with this namespace and name.
     Crash((String, String)),
 }
 
-/// Sends events until their receiver is gone.
+/// Sends pod events until the kubelet stops.
 pub(crate) fn follow(shared: &Arc<Shared>, events: &Sender<Event>) {
     while !shared.is_stopped() {
-        // A server that is away, or a revision that is too old: begin again.
+        // Relist after any error, such as an unreachable server or an expired resourceVersion.
         if let Err(why) = list_and_watch(shared, events) {
             if shared.is_stopped() {
                 return;

@@ -1,4 +1,4 @@
-//! Pods of a real control plane as processes.
+//! Tests that the kubelet runs the pods of a real control plane as local processes.
 
 #![allow(
     clippy::unwrap_used,
@@ -25,7 +25,7 @@ impl World {
         self.plane.client().unwrap()
     }
 
-    /// Creates an object in a namespace of its own, which is made.
+    /// Creates an object in a namespace, retrying until the API server accepts it.
     fn create(&self, namespace: &str, resource: &str, object: &Value) {
         let path = match resource {
             "jobs" => format!("/apis/batch/v1/namespaces/{namespace}/jobs"),
@@ -34,7 +34,7 @@ impl World {
             }
             _ => format!("/api/v1/namespaces/{namespace}/{resource}"),
         };
-        // A pod of a new namespace waits for its service account.
+        // In a new namespace, pods are rejected until the service account exists.
         eventually(&format!("{resource} in {namespace}"), || {
             let answer = self.client().post(&path, object).unwrap();
             (answer.status == 201).then_some(()).ok_or(answer.text)
@@ -80,7 +80,7 @@ fn options() -> Options {
         .own()
 }
 
-/// One for all tests; it ends with the process.
+/// Shared by all tests. Its processes exit with the test process.
 static WORLD: LazyLock<World> = LazyLock::new(|| {
     let plane = ControlPlane::start(options()).unwrap();
     let nodes = Nodes::new(2)
@@ -90,7 +90,7 @@ static WORLD: LazyLock<World> = LazyLock::new(|| {
     World { plane, kubelet }
 });
 
-/// None where the test is to be skipped.
+/// The shared fixture; `None` if the test is skipped.
 fn world() -> Option<&'static World> {
     (!skip("a control plane")).then(|| &*WORLD)
 }
@@ -185,7 +185,7 @@ fn variables_and_files_are_brought_to_a_pod() {
         {"name": "scratch", "emptyDir": {}},
     ]);
     world.create(space, "pods", &reader);
-    // It waits for what it needs.
+    // The pod waits until its ConfigMap and Secret exist.
     eventually("it waits", || {
         let pod = world.pod(space, "reader");
         let waiting = &pod["status"]["containerStatuses"][0]["state"]["waiting"];
@@ -268,7 +268,7 @@ fn containers_are_started_again_by_their_policy() {
     });
 }
 
-/// Process numbers that a pod has written to its log, two of them. (In a command, `$$$$` is the shell's `$$`.)
+/// Waits for the two PIDs that a pod writes to its log. In a container command, `$$$$` expands to the shell's `$$`.
 fn ids(kubelet: &Kubelet, space: &str, name: &str) -> Vec<Pid> {
     eventually("numbers of processes", || {
         let log = kubelet
@@ -395,7 +395,7 @@ fn names_of_services_lead_to_pods() {
             &["echo", "server.names.svc:80", "with-address.names.svc"],
         ),
     );
-    // Its own name does not wait for itself.
+    // A pod that refers to its own Service starts without waiting for itself.
     let mut server = shell("server", "echo with-address.names.svc; sleep 600");
     server["metadata"]["labels"] = json!({"app": "server"});
     world.create(space, "pods", &server);

@@ -1,4 +1,4 @@
-//! Differences that are meant to be.
+//! Intentional differences from the original tools.
 
 use std::fs;
 
@@ -7,7 +7,8 @@ use regex_lite::Regex;
 
 use crate::folder;
 
-/// The file `tests/data/originals/accepted`: regular expressions, below what the manual says of such differences.
+/// The contents of `tests/data/originals/accepted`: regular expressions, grouped under the phrase with which the manual
+/// documents each difference.
 #[derive(Debug)]
 pub struct Accepted(Vec<(String, Vec<Regex>)>);
 
@@ -33,12 +34,12 @@ impl Accepted {
         Ok(Self(accepted))
     }
 
-    /// The reasons, as the manual has them.
+    /// The reasons, as worded in the manual.
     pub fn reasons(&self) -> impl Iterator<Item = &str> {
         self.0.iter().map(|(reason, _)| reason.as_str())
     }
 
-    /// Why a difference is meant to be, given as `FILE: DIFFERENCE`; `None` if it is not.
+    /// The reason why a difference, given as `FILE: DIFFERENCE`, is accepted; `None` if it is not accepted.
     pub fn reason(&self, difference: &str) -> Option<&str> {
         let fits = |patterns: &[Regex]| patterns.iter().any(|one| one.is_match(difference));
         let found = self.0.iter().find(|(_, patterns)| fits(patterns));

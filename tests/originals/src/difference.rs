@@ -1,4 +1,4 @@
-//! What two traces of a file differ in.
+//! Compares two traces of the same file.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,25 +7,25 @@ use serde_json::Value;
 
 use crate::{Request, Trace};
 
-/// How times are compared.
+/// How strictly request timing is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clock {
-    /// Both runs had the machine for themselves.
+    /// Both runs had the host to themselves.
     Exact,
-    /// kperf-host may be late, as other work goes on, but never early.
+    /// kperf-host may be late, because the host is busy with other work, but never early.
     MayBeLate,
 }
 
-/// Times that are closer are the same: kube-burner looks once a second whether objects are there, or gone.
+/// Timing tolerance. kube-burner polls for the existence or deletion of objects once per second.
 const SAME_MS: u64 = 1000;
-/// What comes one after the other is further apart than this.
+/// Requests count as sequential only if they are further apart than this.
 const APART_MS: u64 = 300;
 
-/// A kind of request, such as `POST configmaps`, and namespace and name of its object.
+/// The kind of a request, such as `POST configmaps`, and the namespace and name of its object.
 type Asked = (String, String);
 
-/// Says what kperf-host does differently, a line each: first what the original does, then what kperf-host does. If the
-/// requests are drawn by lot, only their numbers and times count.
+/// Describes each difference in one line, with values in the form `original | kperf-host`. If the requests are chosen
+/// at random, only their counts and timing are compared.
 pub fn differences(original: &Trace, ours: &Trace, by_lot: bool, clock: Clock) -> Vec<String> {
     let mut lines = Vec::new();
     if original.exit_code != ours.exit_code {
@@ -69,7 +69,7 @@ fn by_kind(trace: &Trace, by_lot: bool) -> Kinds<'_> {
     let mut kinds = Kinds::new();
     for request in &trace.requests {
         let (mut kind, name) = asked(request);
-        // How a list is asked for decides how much work it is.
+        // The query of a list request determines its cost.
         if by_lot && let Some((_, query)) = request.uri.split_once('?') {
             kind = format!("{kind}?{query}");
         }
@@ -106,7 +106,7 @@ fn asked(request: &Request) -> Asked {
     (kind, name.trim_matches('/').to_owned())
 }
 
-/// Numbers of requests that differ by more than chance.
+/// Reports request counts that differ by more than three standard deviations.
 fn shares(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
     let kinds: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
     let count = |side: &Kinds<'_>, kind: &String| side.get(kind).map_or(0, Vec::len);
@@ -121,7 +121,7 @@ fn shares(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
         .collect()
 }
 
-/// Objects that only one side asks for, or more often, and fields in which bodies differ.
+/// Reports objects that one side requests more often than the other, and fields in which the bodies differ.
 fn objects(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
     let mut lines = Vec::new();
     let kinds: BTreeSet<&String> = one.keys().chain(other.keys()).collect();
@@ -161,7 +161,7 @@ fn objects(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
     lines
 }
 
-/// Name of an object, and a field's value on both sides.
+/// The name of an object, and the value of a field on each side.
 type Field<'a> = (&'a str, &'a Value, &'a Value);
 
 fn by_name<'a>(
@@ -174,7 +174,7 @@ fn by_name<'a>(
     names
 }
 
-/// Pairs of bodies without a like on the other side. What was done in another order is not different.
+/// Pairs up the bodies that have no equal body on the other side. A different order is not a difference.
 fn unlike<'a>(one: &[&'a Value], other: &[&'a Value]) -> Vec<(&'a Value, &'a Value)> {
     let mut others = other.to_vec();
     let mut alone = Vec::new();
@@ -187,7 +187,7 @@ fn unlike<'a>(one: &[&'a Value], other: &[&'a Value]) -> Vec<(&'a Value, &'a Val
     alone.into_iter().zip(others).collect()
 }
 
-/// Calls `differ` with the path and both values of each part that differs.
+/// Calls `on_difference` with the path and both values of each field that differs.
 fn compare<'a>(
     one: &'a Value,
     other: &'a Value,
@@ -224,7 +224,8 @@ fn shown(value: &Value) -> String {
     }
 }
 
-/// The request whose time differs most, if that is too much: of a rate, of waits, and of both together.
+/// Reports the request whose timing differs most, if it exceeds the tolerance. This covers rates, waits and their
+/// combination.
 fn pace(kind: &str, mut one: Vec<u64>, mut other: Vec<u64>, clock: Clock) -> Option<String> {
     one.sort_unstable();
     other.sort_unstable();
@@ -242,8 +243,8 @@ fn pace(kind: &str, mut one: Vec<u64>, mut other: Vec<u64>, clock: Clock) -> Opt
     ))
 }
 
-/// Objects that the original is done with before it begins with others, where kperf-host is not. Requests of one kind are
-/// often sent at once, and then have any order.
+/// Reports objects that the original finishes before it starts others, where kperf-host uses a different order.
+/// Requests of the same kind are often sent concurrently, and then have no fixed order.
 fn order(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
     let (spans, others) = (spans(one), spans(other));
     let mut pairs: BTreeMap<(&str, &str), Order<'_>> = BTreeMap::new();
@@ -278,15 +279,15 @@ fn order(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
     lines.collect()
 }
 
-/// Pairs of objects in the order of the original.
+/// Pairs of objects that the original handles one after the other.
 #[derive(Default)]
 struct Order<'a> {
     count: usize,
-    /// Those that kperf-host has in another order.
+    /// The pairs that kperf-host handles in a different order.
     changed: Vec<(&'a str, &'a str)>,
 }
 
-/// The first and the last request for each object.
+/// The times of the first and last request for each object.
 fn spans<'a>(kinds: &'a Kinds<'_>) -> BTreeMap<(&'a str, &'a str), (u64, u64)> {
     let mut spans = BTreeMap::new();
     for (kind, requests) in kinds {

@@ -1,7 +1,7 @@
-//! Compares what kperf-host does with a file with what the tool does that the file was written for.
+//! Compares how kperf-host runs a file with how the original tool (kube-burner, kperf or ClusterLoader2) runs it.
 //!
-//! An API server's audit log → [`Trace`] (random parts replaced) → [`differences`]. The traces of the original tools are
-//! kept in `tests/data/originals`, in the format that the generator `replay` reads.
+//! An API server's audit log is normalised into a [`Trace`], and [`differences`] compares two traces. Recorded traces
+//! of the original tools are stored in `tests/data/originals`, in the format that the `replay` generator reads.
 
 mod accepted;
 mod difference;
@@ -20,12 +20,12 @@ pub use observe::observe;
 pub use tool::Tool;
 pub use trace::{Request, Trace};
 
-/// The folder of the files that are compared, one folder for each tool.
+/// The directory of the test files, with a subdirectory for each tool.
 pub fn folder() -> PathBuf {
     kperf_test_support::folders::repository().join("tests/data/originals")
 }
 
-/// The files that are compared.
+/// The test files of all tools.
 pub fn files() -> anyhow::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     for tool in ["kube-burner", "kperf", "clusterloader2"] {

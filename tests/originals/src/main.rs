@@ -1,4 +1,4 @@
-//! `originals FILE…` runs files with the tools that they were written for and with kperf-host, and says what differs.
+//! `originals FILE…` runs each file with its original tool and with kperf-host, and reports the differences.
 
 #![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
 
@@ -16,21 +16,21 @@ use clap::Parser;
 use kperf_originals::{Accepted, Clock, Tool, differences};
 use run::{Programs, Ran, run};
 
-/// Runs files with the tools that they were written for and with kperf-host, each against an API server of its own, and
-/// says what kperf-host does differently.
+/// Runs each file with its original tool and with kperf-host, each against a fresh API server, and reports the
+/// differences.
 ///
-/// Exit code: 0 if nothing differs but what is meant to, 1 if something does, 2 if there was no comparison.
+/// Exit code: 0 if there are only accepted differences, 1 if there are other differences, 2 if the comparison failed.
 #[derive(Parser)]
 struct Arguments {
-    /// Files of kube-burner, kperf or ClusterLoader2; without any, those in tests/data/originals, but for ClusterLoader2's.
+    /// kube-burner, kperf or ClusterLoader2 files. Default: the kube-burner and kperf files in tests/data/originals.
     files: Vec<PathBuf>,
-    /// Only run the original, and keep beside each file what it did.
+    /// Run only the original tool, and save its trace next to each file.
     #[arg(long)]
     keep: bool,
-    /// The original program; without it, kube-burner and kperf are built once.
+    /// Path of the original tool. Default: build kube-burner or kperf once and cache it.
     #[arg(long, value_name = "PATH")]
     original: Option<PathBuf>,
-    /// kperf-host's program; without it, the one beside this program.
+    /// Path of kperf-host. Default: the binary in the same directory as this program.
     #[arg(long, value_name = "PATH")]
     kperf: Option<PathBuf>,
 }
@@ -46,7 +46,7 @@ fn main() -> ExitCode {
     }
 }
 
-/// True if all files mean the same to both.
+/// Returns true if no file has any differences other than the accepted ones.
 fn compare(arguments: Arguments) -> anyhow::Result<bool> {
     let mut files = arguments.files;
     if files.is_empty() {
@@ -69,7 +69,7 @@ fn compare(arguments: Arguments) -> anyhow::Result<bool> {
             continue;
         }
         let original = run(&original, &file, false)?;
-        // kperf-host deletes what it made unless told, and what is left is compared.
+        // kperf-host deletes its objects by default. Keep them if the original does, because leftovers are compared.
         let ours = run(&programs.kperf()?, &file, !original.trace.left.is_empty())?;
         rows.push(row(&file, tool, &original, &ours, &accepted));
     }
@@ -86,7 +86,7 @@ fn compare(arguments: Arguments) -> anyhow::Result<bool> {
     Ok(rows.iter().all(|(_, is_same)| *is_same))
 }
 
-/// Prints what differs; returns a line with the numbers, and whether nothing differs.
+/// Prints the differences for a file. Returns its row of the summary table, and whether all differences are accepted.
 fn row(file: &Path, tool: Tool, original: &Ran, ours: &Ran, accepted: &Accepted) -> (String, bool) {
     let mut found = differences(
         &original.trace,

@@ -1,4 +1,4 @@
-//! From the audit log of a run, and the server after it, to a trace.
+//! Builds a trace from the audit log of a run and the final state of the server.
 
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -12,7 +12,7 @@ use crate::{
     trace::{method, record},
 };
 
-/// What a run of a file did to a server.
+/// Builds the trace of a finished run of `file`.
 pub fn observe(client: &Client, audit_log: &Path, file: &Path) -> anyhow::Result<Trace> {
     let log = fs::read_to_string(audit_log).with_context(|| audit_log.display().to_string())?;
     let plain = Plain::of(&log)?;
@@ -24,7 +24,7 @@ pub fn observe(client: &Client, audit_log: &Path, file: &Path) -> anyhow::Result
     })
 }
 
-/// Paths of objects that were created and are still there, but for those that go with their namespace.
+/// The paths of created objects that still exist, except those in a deleted namespace.
 fn left(client: &Client, log: &str) -> anyhow::Result<BTreeSet<String>> {
     let mut left = BTreeSet::new();
     let mut gone = Vec::new();

@@ -1,15 +1,15 @@
-//! Replaces what differs from run to run: ids, random names, ports.
+//! Normalises values that vary between runs: IDs, random names and ports.
 
 use regex_lite::Regex;
 use serde_json::{Map, Value};
 
-/// Replaces ids and random names in texts of one run.
+/// Replaces the IDs and random names of one run with fixed placeholders.
 pub(crate) struct Plain {
     ids: Vec<String>,
     patterns: Vec<(Regex, &'static str)>,
 }
 
-/// Labels whose values are ids of a run, wherever these values stand.
+/// Matches the labels that hold a run's IDs. These IDs are replaced wherever they appear.
 const IDS: &str =
     r#""(?:kube-burner\.io/uuid|kube-burner\.io/runid|kperf-host\.io/run)":"([^"]+)""#;
 
@@ -19,9 +19,9 @@ const PATTERNS: [(&str, &str); 5] = [
         r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}",
         "ID",
     ),
-    // Namespaces of ClusterLoader2.
+    // ClusterLoader2 namespaces.
     (r"\btest-[a-z0-9]{6}-(\d+)\b", "test-ID-$1"),
-    // Pods of kperf's profiles: a time and a number.
+    // Pods created by kperf profiles: a timestamp and a counter.
     (r"\b(?:\d{19}|kperf-[0-9a-f]{16}-\d+)-\d+\b", "ID"),
     (
         r"\bpreload-kube-burner-[a-z0-9]{5}\b",
@@ -30,7 +30,7 @@ const PATTERNS: [(&str, &str); 5] = [
 ];
 
 impl Plain {
-    /// Finds the ids of a run in its audit log.
+    /// Collects the IDs of a run from its audit log.
     pub(crate) fn of(log: &str) -> Result<Self, regex_lite::Error> {
         let found = Regex::new(IDS)?;
         let found = found.captures_iter(log).filter_map(|found| found.get(1));
@@ -58,7 +58,7 @@ impl Plain {
     }
 }
 
-/// Fields that an API server adds with these values before it writes the audit log.
+/// Default values that the API server sets before it writes the audit log.
 const DEFAULTS: [(&str, &str); 27] = [
     ("backoffLimit", "6"),
     ("completions", "1"),
@@ -99,10 +99,10 @@ fn is_default(key: &str, value: &Value) -> bool {
     })
 }
 
-/// Longer texts are told apart by their length alone.
+/// Longer strings are compared only by their length.
 const LONG: usize = 100;
 
-/// A body without what the server adds, what is empty, and labels with which kperf-host marks its objects.
+/// Normalises a request body: removes server-set fields, empty values and kperf-host's own labels.
 pub(crate) fn body(value: Value) -> Value {
     let mut fields = match without_empty(value) {
         Value::Object(fields) => fields,
@@ -118,7 +118,7 @@ pub(crate) fn body(value: Value) -> Value {
         .get("kind")
         .is_some_and(|kind| kind == "DeleteOptions")
     {
-        // Background is the default of all kinds but Jobs; the uid says which object of that name is meant.
+        // `Background` is the default for all kinds except Jobs. The uid precondition only identifies the object.
         for how in ["kind", "apiVersion", "preconditions"] {
             fields.remove(how);
         }

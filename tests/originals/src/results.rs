@@ -1,10 +1,11 @@
-//! The documents that a tool writes.
+//! Reads and compares the result documents that the tools write.
 
 use std::{collections::BTreeMap, fs, path::Path};
 
 use serde_json::Value;
 
-/// Values of all JSON documents below a folder, by document and field. Fields may name the server, whose port differs.
+/// Reads the values of all JSON documents in a directory, keyed by document and field. Replaces the server URL, which
+/// may appear in fields and has a different port in each run.
 pub(crate) fn read(folder: &Path, server: &str) -> anyhow::Result<BTreeMap<String, Vec<Value>>> {
     let mut values = BTreeMap::new();
     for entry in folder.read_dir()? {
@@ -13,7 +14,7 @@ pub(crate) fn read(folder: &Path, server: &str) -> anyhow::Result<BTreeMap<Strin
         let text = text.replace(server, "SERVER");
         let name = path.file_stem().unwrap_or_default().to_string_lossy();
         if let Ok(document) = serde_json::from_str(&text) {
-            // ClusterLoader2 adds the time to its names.
+            // ClusterLoader2 appends a timestamp to its file names.
             let name = name.split("_20").next().unwrap_or_default();
             add(&document, name.to_owned(), &mut values);
         }
@@ -37,8 +38,8 @@ fn add(value: &Value, field: String, values: &mut BTreeMap<String, Vec<Value>>) 
     }
 }
 
-/// Fields that only the original writes, another number of values, and numbers that are far apart. More than the original
-/// writes is no difference.
+/// Reports fields that only the original writes, different numbers of values, and medians that are far apart. Extra
+/// fields from kperf-host are not differences.
 pub(crate) fn differences(
     original: &BTreeMap<String, Vec<Value>>,
     ours: &BTreeMap<String, Vec<Value>>,
@@ -56,7 +57,7 @@ pub(crate) fn differences(
                 counts.0, counts.1
             ));
         } else if let (Some(one), Some(other)) = (middle(values), middle(others)) {
-            // Times in milliseconds of the original are those of whole seconds.
+            // The original reports milliseconds, but its resolution is one second.
             let (low, high) = (one.min(other), one.max(other));
             if high - low > 1000.0 && high > 3.0 * low {
                 lines.push(format!("results: {field} is {one} | {other}"));
@@ -66,7 +67,7 @@ pub(crate) fn differences(
     lines
 }
 
-/// The number in the middle; `None` if these are no numbers.
+/// The median; `None` if the values are not numbers.
 fn middle(values: &[Value]) -> Option<f64> {
     let numbers: Option<Vec<f64>> = values.iter().map(Value::as_f64).collect();
     let mut numbers = numbers?;

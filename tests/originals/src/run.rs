@@ -1,4 +1,4 @@
-//! One run of a file, against an API server of its own.
+//! Runs one file against a fresh API server.
 
 use std::{
     collections::BTreeMap,
@@ -19,13 +19,14 @@ use crate::results;
 /// The user whose requests are compared.
 const USER: &str = "tool";
 
-/// kube-burner reads times of whole seconds from objects, and calls pods that need none an error.
+/// kube-burner reads timestamps with one-second resolution from objects, and reports an error for pods that start
+/// instantly.
 const POD_START: Duration = Duration::from_secs(2);
 
-/// What a run did.
+/// The trace, results and stderr of a run.
 pub(crate) struct Ran {
     pub(crate) trace: Trace,
-    /// Values of the documents that were written, by document and field.
+    /// The values in the result documents, keyed by document and field.
     pub(crate) results: BTreeMap<String, Vec<Value>>,
     pub(crate) said: String,
 }
@@ -35,7 +36,7 @@ pub(crate) struct Programs {
     kperf: Option<PathBuf>,
 }
 
-/// A program, and how it is called.
+/// One side of the comparison, with the path of its binary.
 pub(crate) enum Side {
     Original(Tool, PathBuf),
     Kperf(PathBuf),
@@ -55,7 +56,7 @@ impl Programs {
         path.map(Side::Kperf)
     }
 
-    /// The program that was named, or one that is built of the tool's own module.
+    /// The binary given with `--original`, or else one built from the tool's Go module.
     pub(crate) fn original(&self, tool: Tool) -> anyhow::Result<Side> {
         if let Some(path) = &self.original {
             let path = fs::canonicalize(path);
@@ -77,7 +78,7 @@ impl Programs {
     }
 }
 
-/// Runs a file. kperf-host leaves its objects if `keep` says so.
+/// Runs a file. If `keep` is set, kperf-host does not delete its objects.
 pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
     let folder = tempfile::tempdir()?;
     let results = folder.path().join("results");
@@ -162,7 +163,7 @@ fn command(
     let mut command = Command::new(program);
     match tool {
         Tool::KubeBurner => {
-            // Replaces where the file sends its documents.
+            // Override the file's indexers, so that the documents go to the results directory.
             let endpoints = folder.join("endpoints.json");
             let indexer = json!({"type": "local", "metricsDirectory": results});
             fs::write(&endpoints, json!([{"indexer": indexer}]).to_string())?;
@@ -176,7 +177,7 @@ fn command(
             command.arg("--result").arg(results.join("result.json"));
         }
         Tool::ClusterLoader2 => {
-            // This provider knows no SSH to a master, and there are no pods that could run commands.
+            // The `kind` provider does not use SSH to the control plane, and no pod here can run the exec service.
             command.args(["--provider=kind", "--enable-exec-service=false"]);
             command.args(["--enable-prometheus-server=false", "--port=0"]);
             command.arg("--testconfig").arg(file);

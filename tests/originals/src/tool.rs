@@ -1,4 +1,4 @@
-//! The tools that files are written for.
+//! The original tools whose files kperf-host runs.
 
 use std::{ffi::OsString, fmt, path::Path};
 
@@ -15,7 +15,7 @@ pub enum Tool {
 }
 
 impl Tool {
-    /// The tool that a file was written for, by the keys of the file.
+    /// Detects the tool from the file's top-level keys.
     pub fn of(file: &Path) -> anyhow::Result<Self> {
         let text = std::fs::read_to_string(file).with_context(|| file.display().to_string())?;
         let has = |key: &str| text.lines().any(|line| line.starts_with(key));
@@ -30,7 +30,8 @@ impl Tool {
         }
     }
 
-    /// Reads that are load. The others find out how far the objects are, for which each tool has a way of its own.
+    /// Selects the reads that count as load. Other reads only poll the state of objects, which each tool does
+    /// differently.
     pub(crate) fn reads(self, file: &Path) -> Reads {
         let has_read_job = || {
             let text = std::fs::read_to_string(file).unwrap_or_default();
@@ -43,7 +44,7 @@ impl Tool {
         }
     }
 
-    /// Arguments with which kperf-host runs a file of this tool. The objects stay if `keep` says so.
+    /// The kperf-host arguments for running a file of this tool. If `keep` is set, the objects are not deleted.
     pub fn arguments(
         self,
         file: &Path,
@@ -84,7 +85,7 @@ impl Tool {
         words
     }
 
-    /// True if the requests of a file are drawn by lot.
+    /// Whether the tool chooses its requests at random.
     pub fn draws_lots(self) -> bool {
         self == Self::Kperf
     }

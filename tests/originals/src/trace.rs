@@ -1,4 +1,4 @@
-//! What a tool asked of an API server, in the order in which it did.
+//! The requests that a tool sent to an API server, in order.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,14 +11,14 @@ use serde_json::Value;
 
 use crate::plain::{self, Plain};
 
-/// What a tool did with a file.
+/// The recorded behaviour of a tool for one file.
 #[derive(Clone, Debug, Default)]
 pub struct Trace {
     /// Name and version of the tool.
     pub tool: String,
     pub exit_code: String,
     pub requests: Vec<Request>,
-    /// Paths of objects that were created and are still there at the end.
+    /// The paths of created objects that still exist at the end.
     pub left: BTreeSet<String>,
 }
 
@@ -29,11 +29,11 @@ pub struct Request {
     pub method: &'static str,
     /// Path and query.
     pub uri: String,
-    /// The body; null without one.
+    /// The request body; null if there is none.
     pub body: Value,
 }
 
-/// Reads that belong to a trace.
+/// The read requests that a trace includes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Reads {
     None,
@@ -42,7 +42,7 @@ pub(crate) enum Reads {
     All,
 }
 
-/// Query parameters that say how to ask, not for what.
+/// Query parameters that depend on the client and do not change which objects are requested.
 const OF_THE_CLIENT: [&str; 6] = [
     "timeout",
     "timeoutSeconds",
@@ -53,7 +53,7 @@ const OF_THE_CLIENT: [&str; 6] = [
 ];
 
 impl Trace {
-    /// Reads the requests of an audit log, and leaves out those that are no load.
+    /// Builds a trace from an audit log, skipping requests that do not count as load.
     pub(crate) fn of_log(log: &str, plain: &Plain, reads: Reads) -> anyhow::Result<Self> {
         let mut requests = Vec::new();
         for line in log.lines() {
@@ -85,7 +85,7 @@ impl Trace {
         let mut at_ns = 0;
         let mut is_wait = false;
         let requests = requests.into_iter().map(|(start_ns, request)| {
-            // How long namespaces take to go is the server's time.
+            // Exclude the wait for namespace deletion, which depends on the server and not on the tool.
             at_ns += if is_wait { 0 } else { start_ns - last_ns };
             last_ns = start_ns;
             is_wait =
@@ -101,7 +101,7 @@ impl Trace {
         })
     }
 
-    /// Reads a trace that was kept.
+    /// Parses a recorded trace.
     pub fn read(text: &str) -> anyhow::Result<Self> {
         let mut trace = Self::default();
         for line in text.lines() {
@@ -173,7 +173,7 @@ pub(crate) fn method(verb: &str) -> &'static str {
 fn is_load(record: &Record<'_>, reads: Reads) -> bool {
     let path = record.uri.split('?').next().unwrap_or_default();
     let place = Place::of(path);
-    // A watch in the log, and questions about the client's own rights.
+    // Skip watches, non-resource requests and the client's checks of its own permissions.
     if record.is_open || place.resource.is_empty() || place.resource.starts_with("selfsubject") {
         return false;
     }
@@ -181,7 +181,7 @@ fn is_load(record: &Record<'_>, reads: Reads) -> bool {
         "watch" => false,
         "get" | "list" => match reads {
             Reads::None => false,
-            // kperf-host looks at namespaces, and how many API servers there are.
+            // kperf-host itself reads namespaces, and EndpointSlices to count the API servers.
             Reads::OfObjects => {
                 !place.is_collection && !matches!(place.resource, "namespaces" | "endpointslices")
             }

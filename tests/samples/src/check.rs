@@ -1,4 +1,4 @@
-//! Over all samples.
+//! Assertions that run a parser over all captured samples.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use net_tool::{Metric, Output, Tool, ToolError};
 
 use crate::{Expected, Sample, samples};
 
-/// Every sample of a benchmark parses to what its row says, also with both streams mixed into one.
+/// Asserts that every sample of the tool parses to its expected result, also when stdout and stderr are combined.
 pub fn assert_samples<T: Tool>() {
     let mut failures = Vec::new();
     let mut passed: BTreeMap<String, u32> = BTreeMap::new();
@@ -35,7 +35,7 @@ pub fn assert_samples<T: Tool>() {
     println!("{}: {total} samples {passed:?}", T::NAME);
 }
 
-/// Samples with numbers that are for another benchmark are errors here.
+/// Asserts that the parser rejects the successful outputs of other benchmarks.
 pub fn assert_strangers<T: Tool>() {
     let mut failures = Vec::new();
     let mut refused = 0;
@@ -52,7 +52,7 @@ pub fn assert_strangers<T: Tool>() {
     println!("{}: {refused} samples of other benchmarks refused", T::NAME);
 }
 
-/// As captured, and mixed as a worker with one pipe may see it.
+/// Returns the output as captured, and with both streams combined, as a worker with a single pipe may receive it.
 fn variants(sample: &Sample) -> Vec<(&'static str, Output)> {
     let output = &sample.output;
     let mut variants = vec![("as captured", output.clone())];

@@ -1,4 +1,4 @@
-//! Ways to spoil an output, all from one seed so that a failure can be repeated.
+//! Mutations of tool output. All use one seed, so failures are reproducible.
 
 use kperf_splitmix::SplitMix64;
 
@@ -10,7 +10,7 @@ impl Random {
         Self(SplitMix64::new(seed))
     }
 
-    /// Below `bound`, or 0.
+    /// Returns a number in `0..bound`, or 0 if `bound` is 0.
     pub(crate) fn below(&mut self, bound: usize) -> usize {
         let bound = u64::try_from(bound).unwrap_or(u64::MAX).max(1);
         usize::try_from(self.0.next_u64() % bound).unwrap_or(0)
@@ -21,12 +21,12 @@ impl Random {
     }
 }
 
-/// The first part of a text.
+/// Returns the first `length` bytes of `text`.
 pub(crate) fn cut(text: &str, length: usize) -> String {
     String::from_utf8_lossy(&text.as_bytes()[..length.min(text.len())]).into_owned()
 }
 
-/// The first part of one text and the last part of another.
+/// Joins a prefix of `first` with a suffix of `second`.
 pub(crate) fn splice(random: &mut Random, first: &str, second: &str) -> String {
     let head = &first.as_bytes()[..random.below(first.len() + 1)];
     let tail = &second.as_bytes()[random.below(second.len() + 1)..];
@@ -45,7 +45,7 @@ pub(crate) fn flip(random: &mut Random, text: &str) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Part of a text, or all of it, twice.
+/// Duplicates a range of lines, or the whole text.
 pub(crate) fn repeat(random: &mut Random, text: &str) -> String {
     if random.below(3) == 0 {
         return format!("{text}{text}");
@@ -58,7 +58,7 @@ pub(crate) fn repeat(random: &mut Random, text: &str) -> String {
     all
 }
 
-/// One number replaced by something that no tool means.
+/// Replaces one number with an invalid or extreme value.
 pub(crate) fn renumber(random: &mut Random, text: &str) -> String {
     const STRANGE: [&str; 16] = [
         "-1",
@@ -99,12 +99,12 @@ pub(crate) fn renumber(random: &mut Random, text: &str) -> String {
     all
 }
 
-/// Lines of another stream put between the lines of a text.
+/// Inserts lines from another stream between the lines of `text`.
 pub(crate) fn interleave(random: &mut Random, text: &str, others: &[&str]) -> String {
     let mut lines: Vec<_> = text.split_inclusive('\n').collect();
     for _ in 0..=random.below(4) {
         let place = random.below(lines.len() + 1);
-        // A last line without its end would join the one that is put in.
+        // A final line without a newline would merge with the inserted line.
         let after_open_line = place > 0 && !lines[place - 1].ends_with('\n');
         if !after_open_line {
             lines.insert(place, random.pick::<&str>(others));

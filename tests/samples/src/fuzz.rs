@@ -1,4 +1,4 @@
-//! Over many damaged samples.
+//! Assertions that run a parser over many mutated samples.
 
 use std::collections::BTreeMap;
 
@@ -7,7 +7,7 @@ use net_tool::{Exit, Metric, Output, Tool};
 use crate::damage::{Random, cut, flip, interleave, renumber, repeat, splice};
 use crate::{Expected, Sample, samples};
 
-/// Lines that another stream could put between those of a result, none of them part of one.
+/// Unrelated lines that another stream could interleave with a tool's output.
 const NOISE: [&str; 6] = [
     "warning: this system does not seem to support IPv6 - trying IPv4\n",
     "{\"ts\":1795306588.829630,\"level\":\"info\",\"r\":1,\"msg\":\"Starting\"}\n",
@@ -17,11 +17,11 @@ const NOISE: [&str; 6] = [
     "W1122 00:16:28.829630 worker.go:17] slow\n",
 ];
 
-/// Feeds a parser with at least `least` damaged outputs and checks what it makes of them:
+/// Runs a parser on at least `min_inputs` mutated outputs and asserts that:
 ///
-/// - it returns; whatever it reports is finite, not negative, and has its unit;
-/// - a cut or interleaved result is an error, or says nothing but what the whole says;
-/// - a cut JSON object is an error, always.
+/// - the parser returns, and every metric is finite, non-negative and has the correct unit;
+/// - truncated or interleaved output yields an error, or only metrics that the intact output also yields;
+/// - a truncated JSON object always yields an error.
 pub fn assert_survives<T: Tool>(least: usize) {
     let all = samples();
     let (own, others): (Vec<_>, Vec<_>) = all
@@ -30,7 +30,7 @@ pub fn assert_survives<T: Tool>(least: usize) {
         .partition(|sample| sample.benchmark == T::NAME);
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
 
-    // Cuts: every sample, at lengths spread evenly over it and at every line end.
+    // Truncate every sample at evenly spaced lengths and at every line end.
     let cuts_each = least / 4 / own.len().max(1) + 1;
     for sample in &own {
         let text = &sample.output.stdout;
@@ -91,8 +91,8 @@ pub fn assert_survives<T: Tool>(least: usize) {
     println!("{}: {done} damaged outputs {counts:?}", T::NAME);
 }
 
-/// Feeds a parser with some large outputs that are all repetition. They are refused; were the time they take to grow
-/// with the square of their size, this would not end.
+/// Asserts that a parser rejects large, highly repetitive outputs. A parser with quadratic running time would make this
+/// test hang.
 pub fn assert_bounded<T: Tool>() {
     let own = samples()
         .into_iter()
@@ -145,7 +145,7 @@ pub fn assert_bounded<T: Tool>() {
     println!("{}: {tried} outputs of 200 kB refused", T::NAME);
 }
 
-/// What holds for every output.
+/// Checks the invariants that hold for any output.
 fn check_any<T: Tool>(output: &Output, case: &str) {
     match T::parse(output) {
         Ok(metrics) => {
@@ -182,7 +182,8 @@ fn is_one_object(text: &str) -> bool {
     text.starts_with('{') && text.ends_with("}\n") && !text.contains("\n{")
 }
 
-/// A damaged text gives an error or metrics that the whole gives, too, without its standard error and with any exit.
+/// Checks that mutated output yields an error, or only metrics that the intact output also yields. The check is
+/// repeated without stderr and with an unknown exit status.
 fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
     for (exit, stderr) in [
         (sample.output.exit.clone(), sample.output.stderr.clone()),
@@ -199,7 +200,7 @@ fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
         };
         check_any::<T>(&output, &sample.case);
         let Expected::Metrics { metrics } = &sample.expected else {
-            // Without its standard error a failure may look whole, but never with it.
+            // A failed run may parse as a success only if its stderr was removed.
             let stderr_mattered = !sample.output.stderr.is_empty() && output.stderr.is_empty();
             assert!(
                 stderr_mattered,

@@ -1,8 +1,8 @@
-//! Captured outputs of network tools (`network/`), what each must parse to (`network/expected.json`), and checks for
-//! their parsers: over all samples, and over many damaged ones.
+//! Captured outputs of network tools (`network/`), their expected parse results (`network/expected.json`), and
+//! assertions that run a parser over all samples and over many mutated samples.
 //!
-//! The expectations were not made with the parsers: where the output is JSON or key=value lines a script took the
-//! numbers out of it, elsewhere they were read by eye.
+//! The expected values were not produced by the parsers under test. A script extracted them from JSON and key=value
+//! outputs; the others were transcribed by hand.
 
 #![expect(
     clippy::panic,
@@ -26,31 +26,29 @@ use serde::Deserialize;
 
 #[derive(Clone, Debug)]
 pub struct Sample {
-    /// Tool and case, such as `iperf3/tcp_json_t2`; with `.server` for the server's side.
+    /// Tool and case, such as `iperf3/tcp_json_t2`. Server-side output has the suffix `.server`.
     pub case: String,
-    /// The benchmark whose parser it is for.
+    /// The benchmark whose parser handles this sample.
     pub benchmark: String,
     pub output: Output,
-    /// What it must parse to.
     pub expected: Expected,
 }
 
-/// What an output must parse to.
+/// The expected result of parsing an output.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(untagged)]
 pub enum Expected {
-    /// Exactly these, in any order.
+    /// Exactly these metrics, in any order.
     Metrics { metrics: Vec<ExpectedMetric> },
-    /// This class, with a message that contains these words.
+    /// An error of the given class whose message contains the given text.
     Error {
-        /// As `ErrorClass::as_str` spells it.
+        /// The error class, as returned by `ErrorClass::as_str`.
         error: String,
-        /// Part of the message.
+        /// A substring of the error message.
         says: String,
     },
 }
 
-/// One metric of an expectation.
 #[derive(Clone, Debug, Deserialize)]
 pub struct ExpectedMetric {
     pub name: String,
@@ -77,12 +75,12 @@ struct Captured {
     killed_after_seconds: Option<f64>,
 }
 
-/// The folder of the samples.
+/// The directory that contains the samples.
 pub fn folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("network")
 }
 
-/// Every sample that has an expectation, by name.
+/// Returns every sample listed in `expected.json`, sorted by name.
 pub fn samples() -> Vec<Sample> {
     let manifest: Vec<Captured> = read_json("manifest.json");
     let rows: BTreeMap<String, Row> = read_json("expected.json");
@@ -135,7 +133,7 @@ fn exit(run: &Captured) -> Exit {
     }
 }
 
-/// The arguments in a command line with single quotes.
+/// Splits the command line into arguments, without the program name. Single quotes group words.
 fn args(run: &Captured) -> Vec<String> {
     let mut words = Vec::new();
     for (index, part) in run.command.split('\'').enumerate() {

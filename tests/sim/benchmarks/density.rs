@@ -5,7 +5,7 @@ use std::path::Path;
 use kperf_tests::{kperf, report::distribution};
 use serde_json::json;
 
-/// The seed's example, unchanged but for the wait at its end: phases as histograms, and everything gone.
+/// Runs the upstream example, unchanged except for its final wait. Checks the histogram of each phase, and the cleanup.
 #[test]
 fn kubevirt_density_on_the_simulator() {
     let kperf = kperf!();
@@ -37,7 +37,7 @@ fn kubevirt_density_on_the_simulator() {
         let found = distribution(&report, name);
         assert_eq!(found["times"]["count"], 100, "{name}");
     }
-    // Each phase comes after the one before.
+    // The phases are reached in order.
     let p50 = |name: &str| {
         let p50 = &distribution(&report, name)["times"]["percentiles_ns"]["p50"];
         p50.as_u64().unwrap_or_else(|| panic!("{name}: {p50}"))
@@ -48,7 +48,7 @@ fn kubevirt_density_on_the_simulator() {
     assert_eq!(table["kind"], "VirtualMachineInstance", "{table}");
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // A dry run says what it would do, and does nothing.
+    // A dry run prints the plan and creates nothing.
     let dry = kperf
         .run(&[
             "run",
@@ -64,7 +64,7 @@ fn kubevirt_density_on_the_simulator() {
     assert!(dry.stdout.contains("kubevirt-density-1"), "{}", dry.stdout);
     kperf.assert_clean(sim.kubeconfig(), None);
 
-    // Without KubeVirt the kind is missing, which is said.
+    // Without KubeVirt, the kind is unknown and the run fails.
     let plain = kperf.sim(&[]);
     kperf
         .run(&[
@@ -80,7 +80,8 @@ fn kubevirt_density_on_the_simulator() {
     kperf.assert_clean(plain.kubeconfig(), None);
 }
 
-/// The options that only show over time: iterations, namespaces of their own, a wait that is too short, mistakes.
+/// Covers options that take effect only at run time (iterations, a namespace per iteration, a short timeout), and
+/// invalid configurations.
 #[test]
 fn options_of_a_density_workload() {
     let kperf = kperf!();
@@ -123,7 +124,7 @@ fn options_of_a_density_workload() {
     assert!(running.iter().all(|d| d["times"]["count"] == 5));
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // Without clean-up between the iterations the host cleans at the end.
+    // Without `iterationCleanup`, the host cleans up at the end of the run.
     let kept = kperf.density(|text| {
         quick(text)
             .replace("iterationCount: 1", "iterationCount: 2")
@@ -133,7 +134,7 @@ fn options_of_a_density_workload() {
     let ran = run(&kept, 0);
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // The host keeps a namespace that was deleted until it is gone, and the next iteration needs it again.
+    // The host tracks a deleted namespace until it is gone, and the next iteration needs the same namespace.
     let raced = kperf.density(|text| {
         quick(text)
             .replace("iterationCount: 1", "iterationCount: 2")
@@ -155,7 +156,7 @@ fn options_of_a_density_workload() {
     assert!(all.iter().all(|d| d["name"] != "deletion"), "{all:#?}");
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // Workloads of one name in one namespace, whose objects stay: none sees the other's.
+    // Workloads with the same name and namespace do not count each other's remaining objects.
     let workload = |prefix: &str, replicas: u32| {
         format!(
             "- name: same\n  iterationCreationWait: true\n  objects:\n  - replicas: {replicas}\n    \
@@ -186,7 +187,7 @@ fn options_of_a_density_workload() {
     assert_eq!(json!(created), expected);
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // Kinds that live in no namespace need grants, and are then measured and deleted as others are.
+    // Cluster-scoped kinds need grants. With the grants, they are measured and deleted like other kinds.
     let global = kperf.write(
         "global.yaml",
         "workloads:\n- name: global\n  iterationCreationWait: true\n  iterationCleanup: true\n  \
@@ -219,7 +220,7 @@ fn options_of_a_density_workload() {
     }
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // Nothing can run that soon: the verdict fails, names who did not, and all is gone.
+    // No VM can start within 1 ms: the run fails, reports the VMs that did not start, and cleans up.
     let hasty =
         kperf.density(|text| quick(text).replace("maxWaitTimeout: 30m", "maxWaitTimeout: 1ms"));
     let ran = run(&hasty, 3);
@@ -242,7 +243,7 @@ fn options_of_a_density_workload() {
     let ran = run(&unnamed, 2);
     assert!(ran.stdout.contains("inputVars.namespace"), "{}", ran.stdout);
 
-    // The other generation: a steady state with churn.
+    // The other version of the file format: a steady state with churn.
     let steady = kperf.write(
         "steady.yaml",
         "name: steady\ntype: steady-state\ncount: 4\nchurn: 2\nminChurnSleep: 300ms\ntimeout: 2s\n\

@@ -1,4 +1,4 @@
-//! Benchmarks that are interrupted, killed, or kept.
+//! Benchmarks that are interrupted, killed, or run with `--keep`.
 
 use std::{os::fd::OwnedFd, process::Command, thread, time::Duration};
 
@@ -33,19 +33,19 @@ fn start(kperf: &Kperf, sim: &SimServer) -> Program {
     Program::start(command(kperf, sim))
 }
 
-/// How far a run has got.
+/// A point in the progress of a run.
 #[derive(Clone, Copy, Debug)]
 enum Moment {
-    /// It has said its id.
+    /// The run has printed its ID.
     Begun,
-    /// So many of its ConfigMaps are there.
+    /// This many of the run's ConfigMaps exist.
     Created(usize),
-    /// So many of them are gone again.
+    /// This many of the run's ConfigMaps have been deleted.
     Deleted(usize),
 }
 
 impl Moment {
-    /// Waits for it; a run that is over by then is past every moment.
+    /// Waits until the run reaches this checkpoint or ends.
     fn come(self, run: &mut Program, sim: &SimServer) {
         if matches!(self, Self::Begun) {
             run.until_line("its id", |line| line.starts_with("run r"));
@@ -71,13 +71,13 @@ impl Moment {
     }
 }
 
-/// Interrupted at any moment, the host leaves nothing.
+/// An interrupt at any point leaves no leftover objects.
 #[test]
 fn nothing_is_left_after_an_interrupt() {
     let kperf = kperf!();
     let sim = kperf.sim(&[]);
-    // At once, before the handler stands: the signal does what it did for who started the tests. It ends the process, or
-    // nothing happens, as in the background of a shell.
+    // Before the handler is installed, the signal has the disposition inherited from the test runner. It either ends
+    // the process or is ignored, as in a background job of a shell.
     let mut run = start(&kperf, &sim);
     run.interrupt();
     let code = run.end().code;
@@ -98,13 +98,13 @@ fn nothing_is_left_after_an_interrupt() {
         moment.come(&mut run, &sim);
         run.interrupt();
         let ran = run.end();
-        // After the end there is nobody to interrupt.
+        // The run may have finished before the signal.
         assert!(matches!(ran.code, Some(130 | 0)), "{moment:?}: {ran:?}");
         kperf.assert_clean(sim.kubeconfig(), None);
     }
 }
 
-/// Two minutes of pods, of which some have started.
+/// Pod creation would take about two minutes. The run is interrupted after some pods have started.
 #[test]
 fn an_interrupt_keeps_the_times_of_pods() {
     let kperf = kperf!();
@@ -153,7 +153,7 @@ fn an_interrupt_keeps_the_times_of_pods() {
     }
 }
 
-/// Then nobody reads what is printed either: neither `tee`, nor the terminal.
+/// After a hangup, neither `tee` nor the terminal reads the output any more.
 #[test]
 fn a_closed_terminal_keeps_the_report_and_leaves_nothing() {
     let kperf = kperf!();
@@ -164,7 +164,7 @@ fn a_closed_terminal_keeps_the_report_and_leaves_nothing() {
         ("pipe.json", OwnedFd::from(pipe), OwnedFd::from(into_pipe)),
         ("terminal.json", terminal.master, terminal.slave),
     ] {
-        // The tests may have been started with `nohup`, which a run would heed.
+        // The tests may run under `nohup`, in which case the run would ignore SIGHUP.
         let run = command(&kperf, &sim);
         let mut command = Command::new("env");
         command
@@ -178,7 +178,7 @@ fn a_closed_terminal_keeps_the_report_and_leaves_nothing() {
                 None => command.env_remove(key),
             };
         }
-        // Enough objects for a minute and a half: a busy machine must not see the end before the signal.
+        // Enough objects for 90 s, so that the run cannot finish before the signal on a busy machine.
         command
             .args(["--set", "objects=20000"])
             .args(["--output", &format!("json={report}")])
@@ -187,7 +187,7 @@ fn a_closed_terminal_keeps_the_report_and_leaves_nothing() {
         let mut run = Program::spawn(command);
         Moment::Created(1).come(&mut run, &sim);
         drop(reader);
-        // The shell tells of it, and so does the kernel.
+        // Both the shell and the kernel send SIGHUP.
         while !run.has_ended() {
             signal(run.id(), "HUP");
             thread::sleep(Duration::from_millis(50));
@@ -198,7 +198,6 @@ fn a_closed_terminal_keeps_the_report_and_leaves_nothing() {
     }
 }
 
-/// Killed, it leaves what `cleanup` finds.
 #[test]
 fn what_a_killed_run_leaves_is_found() {
     let kperf = kperf!();
@@ -218,7 +217,7 @@ fn what_a_killed_run_leaves_is_found() {
             .says(&["deleted"]);
         kperf.assert_clean(sim.kubeconfig(), Some(&run));
     }
-    // An id that is none never becomes a selector.
+    // An invalid run ID must never become a label selector.
     for bad in ["", "a,b", "a b", "!x"] {
         let _ = kperf
             .run(&["cleanup", "--run", bad, "--kubeconfig", sim.kubeconfig()])
@@ -226,12 +225,11 @@ fn what_a_killed_run_leaves_is_found() {
     }
 }
 
-/// Who does not wait for the clean-up is told how to do it later.
 #[test]
 fn a_clean_up_that_is_cut_short_says_so() {
     let kperf = kperf!();
     let sim = kperf.sim(&[]);
-    // Nobody takes the finalizer away, so the clean-up goes on until its time is over.
+    // The finalizer is never removed, so the cleanup continues until it times out.
     let held = json!({
         "apiVersion": "v1",
         "kind": "ConfigMap",
@@ -278,7 +276,6 @@ fn a_clean_up_that_is_cut_short_says_so() {
     );
 }
 
-/// One that does not listen to the interrupt is ended all the same.
 #[test]
 fn a_deaf_benchmark_ends() {
     let kperf = kperf!();
@@ -292,7 +289,7 @@ fn a_deaf_benchmark_ends() {
         "--kubeconfig",
         sim.kubeconfig(),
     ]);
-    // The last that it makes before it is deaf.
+    // The Deployment is the last object that the benchmark creates before it stops responding.
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     run.until("its Deployment", || {
         let list = client.get("/apis/apps/v1/deployments").unwrap().json();
@@ -305,7 +302,7 @@ fn a_deaf_benchmark_ends() {
     kperf.assert_clean(sim.kubeconfig(), None);
 }
 
-/// Runtimes of other languages sleep until their clock says that it is time.
+/// Runtimes of other languages implement sleep by waiting until their clock reaches the deadline.
 #[test]
 fn a_benchmark_may_sleep_by_its_clock() {
     let kperf = kperf!();
@@ -321,7 +318,6 @@ fn a_benchmark_may_sleep_by_its_clock() {
     let _ = slept.expect(0);
 }
 
-/// `--keep` keeps, until `cleanup`.
 #[test]
 fn what_is_kept_stays() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! Which files a benchmark gets to see: those that the user chose for it, and never credentials.
+//! A benchmark can read only the files that the user allows, and never credentials.
 
 use kperf_tests::{kperf, plugin::scripted};
 

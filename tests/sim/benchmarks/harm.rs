@@ -1,4 +1,4 @@
-//! Benchmarks that are after the objects of others, and the nodes.
+//! Benchmarks that attack other users' objects or the nodes.
 
 use kperf_tests::{harm, kperf};
 

@@ -1,4 +1,4 @@
-//! ClusterLoader2's measurement.
+//! ClusterLoader2's pod startup and API call latency measurements.
 
 use kperf_tests::{
     kperf,
@@ -6,7 +6,7 @@ use kperf_tests::{
     repository,
 };
 
-/// ClusterLoader2's measurement from its own test config: files, units and labels as it writes them.
+/// Runs a ClusterLoader2 test config. File names, units and labels must match those of ClusterLoader2.
 #[test]
 fn pod_startup_latency_on_the_simulator() {
     let kperf = kperf!();
@@ -76,14 +76,14 @@ fn pod_startup_latency_on_the_simulator() {
         junit.contains("\"test: [step: 02] Create deployments\""),
         "{junit}"
     );
-    // Only what is missing is counted.
+    // `pods_without_times` is reported only if it is not zero.
     let metrics = report["metrics"].as_array().unwrap();
     assert!(metrics.iter().any(|m| m["name"] == "pods"), "{metrics:#?}");
     let lacking = metrics.iter().filter(|m| m["name"] == "pods_without_times");
     assert!(lacking.clone().all(|m| m["value"] != 0.0), "{metrics:#?}");
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // Without any configuration it brings a workload of its own.
+    // Without a configuration, the plugin uses its default workload.
     let ran = kperf
         .run(&[
             "run",
@@ -92,7 +92,7 @@ fn pod_startup_latency_on_the_simulator() {
             "--kubeconfig",
             sim.kubeconfig(),
             "--threshold",
-            // Here pods start so fast that the news of some may come at once.
+            // Simulated pods start so fast that several watch events of a pod may arrive together.
             "pod_startup p50 <= 1m",
         ])
         .expect(0);
@@ -100,7 +100,7 @@ fn pod_startup_latency_on_the_simulator() {
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 }
 
-/// ClusterLoader2 asks Prometheus for these; here the servers are asked themselves.
+/// ClusterLoader2 queries Prometheus for these latencies. Here they are scraped from the API servers.
 #[test]
 fn how_fast_the_servers_answered_without_a_prometheus() {
     let kperf = kperf!();
@@ -138,7 +138,7 @@ fn how_fast_the_servers_answered_without_a_prometheus() {
     assert_eq!(created["labels"]["Scope"], "resource", "{created}");
     assert!(created["data"]["Perc99"].as_f64() > Some(0.0), "{created}");
 
-    // A limit that nobody can keep.
+    // A threshold that cannot be met.
     let limit = ", enableViolations: true, customThresholds: \"[{verb: POST, resource: pods, scope: resource, \
                  threshold: 1ns}]\"";
     let ran = run(limit, 3);
@@ -149,7 +149,7 @@ fn how_fast_the_servers_answered_without_a_prometheus() {
     assert!(ran.stdout.contains("above its threshold of 1ns"), "{ran:?}");
 }
 
-/// Nodes may be on their way, so it is said after ten seconds.
+/// The warning appears only after ten seconds, because nodes may still be starting.
 #[test]
 fn pods_that_find_no_node_are_explained() {
     let kperf = kperf!();
@@ -170,6 +170,6 @@ fn pods_that_find_no_node_are_explained() {
     let report = kperf.json("r.json");
     let found = finding(&report, "benchmark/no-node");
     assert!(found.is_some_and(|found| found.contains(why)), "{ran:?}");
-    // The summary has it beside the end of the wait.
+    // The summary shows the reason together with the timeout.
     assert!(ran.stdout.contains(why), "{ran:?}");
 }

@@ -1,4 +1,4 @@
-//! What benchmarks may and what they may not.
+//! Permissions and resource limits of benchmarks.
 
 use kperf_tests::{
     kperf,
@@ -7,7 +7,7 @@ use kperf_tests::{
 };
 use serde_json::json;
 
-/// A stranger's benchmark: its results are in the report, with a load phase that ran beside it.
+/// The report contains the results of the benchmark and of a load phase that ran concurrently.
 #[test]
 fn a_third_partys_benchmark() {
     let kperf = kperf!();
@@ -56,7 +56,7 @@ fn a_third_partys_benchmark() {
     assert!(ran.stdout.contains("propagation"), "{}", ran.stdout);
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // A limit that is not kept is said, and decides.
+    // A failed threshold is printed and determines the exit code.
     let missed = kperf
         .run(&[
             "run",
@@ -72,7 +72,7 @@ fn a_third_partys_benchmark() {
     assert!(missed.stdout.contains("MISSED"), "{}", missed.stdout);
 }
 
-/// By its path below the folder of `--files`, as everything that a stranger reads.
+/// The plugin's path is relative to the `--files` directory, like every file that an untrusted plugin reads.
 #[test]
 fn a_strangers_load_brings_a_plugin_of_its_own() {
     let kperf = kperf!();
@@ -95,7 +95,7 @@ fn a_strangers_load_brings_a_plugin_of_its_own() {
     }
 }
 
-/// A plugin that misbehaves is stopped with one clear sentence, and the cluster is clean afterwards.
+/// A misbehaving plugin is stopped with a clear message, and its objects are cleaned up.
 #[test]
 fn what_a_hostile_benchmark_may_not_do() {
     let kperf = kperf!();
@@ -155,7 +155,7 @@ fn what_a_hostile_benchmark_may_not_do() {
             .expect(code);
         let all = format!("{}{}", ran.stdout, ran.stderr);
         assert!(all.contains(says), "{misbehave}: no `{says}` in\n{all}");
-        // What was reported before is there.
+        // Results from before the failure are in the report.
         let report = kperf.json("r.json");
         let metrics = report["metrics"].as_array().unwrap();
         assert!(metrics.iter().any(|m| m["name"] == "before"), "{misbehave}");
@@ -165,7 +165,6 @@ fn what_a_hostile_benchmark_may_not_do() {
     }
 }
 
-/// A grant is as wide as it says: what was refused works, and no more.
 #[test]
 fn a_grant_is_taken_by_its_words() {
     let kperf = kperf!();
@@ -204,7 +203,7 @@ fn a_grant_is_taken_by_its_words() {
     );
 }
 
-/// Flags of one kind of run are refused by the other, by name.
+/// The error names the flag that does not apply.
 #[test]
 fn flags_of_loads_and_benchmarks_do_not_mix() {
     let kperf = kperf!();

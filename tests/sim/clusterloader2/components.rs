@@ -1,4 +1,4 @@
-//! Measurements that ask other programs of a cluster: kubelets, schedulers, workers in pods.
+//! Measurements that query other cluster components: kubelets, schedulers and worker pods.
 
 use std::{
     io::{self, Read as _, Write as _},
@@ -35,7 +35,8 @@ fn document(kperf: &Kperf, name: &str) -> Value {
     serde_json::from_str(document["text"].as_str().unwrap()).unwrap()
 }
 
-/// The simulator has no kubelets and no scheduler to ask, and real API servers do not pass requests on to this machine.
+/// Returns a mock response for a kubelet or scheduler request. The simulator has neither component, and real API
+/// servers do not proxy requests to this machine.
 fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
     if request.starts_with("GET /api/v1/nodes/a/proxy/stats/summary ") {
         let containers = json!([{"name": "etcd", "cpu": {"usageNanoCores": 250_000_000}, "memory": {"workingSetBytes": 7}}]);
@@ -45,7 +46,7 @@ fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
     let scheduler =
         "GET /api/v1/namespaces/kube-system/pods/https:kube-scheduler-a:10259/proxy/metrics ";
     request.starts_with(scheduler).then(|| {
-        // All pods of the test take between one and two seconds; earlier ones were faster.
+        // All pods of the test take between one and two seconds. Earlier pods were faster.
         let all = 500 + 100 * scrapes.fetch_add(1, Relaxed);
         let name = "scheduler_pod_scheduling_sli_duration_seconds_bucket";
         let buckets = [("1", 500), ("2", all), ("+Inf", all)];
@@ -54,7 +55,7 @@ fn page(request: &str, scrapes: &AtomicU64) -> Option<String> {
     })
 }
 
-/// Passes requests on to a server, but for those of [`page`]. Returns its URL.
+/// Starts a proxy that forwards all requests to `server`, except those that [`mock_response`] handles. Returns its URL.
 fn in_front_of(server: SocketAddr) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -135,7 +136,7 @@ fn test_metrics_asks_kubelets_and_schedulers() {
     assert_eq!(times["Perc50"], 1_500_000_000, "{times}");
 }
 
-/// The test does what the workers' program does: it writes numbers into the requests.
+/// The test acts as the workers: it writes results into the status of each NetworkTestRequest.
 #[test]
 fn pairs_of_workers_on_different_nodes_are_asked_for_traffic() {
     let kperf = kperf!();

@@ -8,7 +8,7 @@ fn pod_template(image: &str) -> Value {
     json!({"spec": {"containers": [{"name": "c", "image": image}]}})
 }
 
-/// Creates an object that wants two pods of the image `new`, waits, deletes it, and waits again.
+/// Creates an object that specifies two pods with the image `new`, waits, deletes the object, and waits again.
 fn run(kind: &str, images: &[&str], timeout: &str) -> Ran {
     let kperf = kperf!();
     let sim = kperf.sim(&["--objects", "nodes=2,pods=0"]);

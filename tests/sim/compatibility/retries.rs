@@ -27,7 +27,7 @@ const RUN: [&str; 7] = [
 const NO_ACCOUNT: &str = r#"{"reason": "Forbidden", "message": "pods \"p\" is forbidden: error looking up service account n-0/default: serviceaccount \"default\" not found"}"#;
 const QUOTA_CONFLICT: &str =
     r#"{"reason": "Conflict", "details": {"name": "team", "kind": "resourcequotas"}}"#;
-/// In place of a response body: the server applies the request, and the response is an error nevertheless.
+/// A marker used in place of a response body: the server applies the request, but the client receives an error.
 const APPLIED: &str = "applied";
 
 /// A simulator behind a proxy that fails some requests.
@@ -86,7 +86,7 @@ impl Case {
         self.kperf.write("pod.yml", &pod);
     }
 
-    /// A kube-burner job that creates three pods, and then `more`.
+    /// Writes a kube-burner job that creates three pods, followed by `extra_jobs`.
     fn write_jobs(&self, more: &[Value]) {
         let create = json!({"name": "fill", "namespace": "n", "qps": 50, "burst": 50, "preLoadImages": false,
             "maxWaitTimeout": "1m", "objects": [{"objectTemplate": "pod.yml", "replicas": 3}]});

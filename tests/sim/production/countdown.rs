@@ -38,7 +38,7 @@ impl OnTerminal {
         }
     }
 
-    /// The screen, once it shows `text`.
+    /// Waits until the screen contains `text`, and returns the screen.
     fn until(&self, text: &str) -> String {
         eventually(text, || {
             let screen = String::from_utf8_lossy(&self.screen.lock().unwrap()).into_owned();
@@ -130,7 +130,7 @@ fn no_countdown_with_yes_explicit_target_or_own_objects() {
         "run --plugin post_del --total 10",
         "run --plugin stale_list --total 10",
     ] {
-        // With `--plain` the first line of progress follows the place of the countdown.
+        // With `--plain`, the first progress line is printed after the point where the countdown would appear.
         let mut run = OnTerminal::start(&production, &format!("{words} --plain"));
         let _ = run.program.end();
         let screen = run.until("in flight");

@@ -1,11 +1,11 @@
-//! What `--dry-run` shows. Missing permissions need a real API server: see `cluster/permissions.rs`.
+//! The output of `--dry-run`. Tests for missing permissions need a real API server: see `cluster/permissions.rs`.
 
 use kperf_tests::{Ran, plugin};
 use serde_json::json;
 
 use super::{CONTEXT, PUT, Production};
 
-/// The lines of the list of existing objects.
+/// Returns the lines that list the affected existing objects.
 fn affected(ran: &Ran) -> Vec<&str> {
     let lines = ran.stderr.lines();
     let is_object = |line: &&str| line.starts_with("  modify ") || line.starts_with("  delete ");
@@ -195,7 +195,7 @@ fn validate_and_simulator_query_no_cluster() {
 #[test]
 fn unreachable_target_fails_only_a_benchmark_that_names_it() {
     let production = Production::new();
-    // Accepts connections, and never responds.
+    // Accepts connections but never responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let kubeconfig = std::fs::read_to_string(production.kperf.path("prod.yaml")).unwrap();
     let url = format!("https://{}", silent.local_addr().unwrap());

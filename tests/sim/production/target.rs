@@ -1,10 +1,10 @@
-//! The line that names the target, and protected contexts.
+//! The `target:` line, and protected contexts.
 
 use kperf_tests::Program;
 
 use super::{CONTEXT, Production};
 
-/// One of each command that contacts a cluster. Some fail later, because the simulator runs no pods.
+/// One invocation of each command that contacts a cluster. Some fail later, because the simulator runs no pods.
 const COMMANDS: [&str; 15] = [
     "run --plugin stale_list --total 2",
     "run put.yaml put.yaml --dry-run",
@@ -40,7 +40,7 @@ fn every_command_names_its_target_once() {
 #[test]
 fn target_is_named_before_the_first_request_and_without_secrets() {
     let kperf = kperf_tests::kperf!();
-    // Accepts connections, and never responds.
+    // Accepts connections but never responds.
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
     let server = format!("http://{address}");

@@ -1,4 +1,5 @@
-//! What was made before the first release is read rightly where that is cheap, or refused with a sentence that says why.
+//! Files, flags and plugins from before the first release are supported where that is cheap, and otherwise rejected
+//! with a clear error.
 
 use std::fs;
 
@@ -7,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{json, kept, text};
 
-/// Units were symbols, and by the unit of a time less is better.
+/// Units used to be symbols. A time unit implies that lower values are better.
 #[test]
 fn units_of_networks_are_understood() {
     let kperf = kperf!();
@@ -29,7 +30,7 @@ fn units_of_networks_are_understood() {
     assert!(judged.contains("Gbit/s"), "{judged}");
 }
 
-/// A histogram without values had no fields but its count.
+/// An empty histogram used to have no fields except `count`.
 #[test]
 fn reports_with_empty_histograms_are_compared() {
     let kperf = kperf!();
@@ -45,7 +46,7 @@ fn reports_with_empty_histograms_are_compared() {
     assert!(compared.contains("same"), "{compared}");
 }
 
-/// Leaves the fields of empty histograms out; how many there were.
+/// Removes all fields except `count` from empty histograms. Returns the number of empty histograms.
 fn without_empty(value: &mut Value) -> usize {
     if value["count"] == 0 && value.get("min_ns").is_some() {
         *value = json!({ "count": 0 });
@@ -61,7 +62,7 @@ fn without_empty(value: &mut Value) -> usize {
 #[test]
 fn flags_and_keys_are_taken() {
     let kperf = kperf!();
-    // As a shell writes `--sim "$OBJECTS"` without objects.
+    // A shell passes an empty argument for `--sim "$OBJECTS"` if the variable is empty.
     let words = ["run", "--plugin", "stale_get", "--sim", "", "--total", "5"];
     let output = [
         "--output",
@@ -74,7 +75,7 @@ fn flags_and_keys_are_taken() {
     assert_eq!(kperf.json("r.json")["overall"]["sent"], 5);
 }
 
-/// Drafts of the interface had its number, and other types.
+/// Drafts of the interface had the same version number but different types.
 #[test]
 fn plugins_for_drafts_of_the_interface_are_refused() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! Objects that a released version left in a cluster: they are found, understood and deleted.
+//! Objects that a released version left in a cluster are still listed, parsed and deleted.
 
 use std::path::Path;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 
 use super::{assert_has, json, kept};
 
-/// Creates the objects of a kept list.
+/// Creates the objects in a stored list and returns their API paths.
 fn leave(client: &Client, list: &Path) -> Vec<String> {
     let list = json(list);
     let create = |object: &Value| {
@@ -52,7 +52,7 @@ fn runner_groups() {
         };
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         let left = leave(&client, &list);
-        // The simulator's controller counts the pods of the Job first.
+        // Wait for the simulator's Job controller to count the pods.
         let status = eventually("the Job is over", || {
             let status = user.reads("rg status");
             let is_over = status[0]["state"] == "finished";

@@ -1,4 +1,5 @@
-//! Commands, flags, defaults and choices, hidden ones too; names and configurations of the plugins that came with a release.
+//! Backward compatibility of commands, flags (including hidden ones), defaults and allowed values, and of the names and
+//! configuration keys of built-in plugins.
 
 use std::path::Path;
 
@@ -22,7 +23,7 @@ fn commands_take_what_they_took() {
     }
 }
 
-/// `bench` has a flag for each key of a benchmark.
+/// `bench` derives a flag from each configuration key of a benchmark.
 #[test]
 fn plugins_take_what_they_took() {
     let kperf = kperf!();

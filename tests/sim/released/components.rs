@@ -1,4 +1,4 @@
-//! Components that were compiled for a release, by whatever compiler: nobody may have to build them again.
+//! Components built for an earlier release, with any compiler, must work without being rebuilt.
 
 use std::collections::BTreeSet;
 
@@ -35,8 +35,8 @@ fn plugins_still_work() {
     }
 }
 
-/// There is one for each world, with all imports that the interface had. Each of its functions traps, the first only after
-/// the imports were found to fit.
+/// There is one stub component per world, with every import that the interface had. All of its functions trap, so
+/// reaching the first trap shows that the imports were linked.
 #[test]
 fn imports_still_fit() {
     let kperf = kperf!();

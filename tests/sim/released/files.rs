@@ -1,4 +1,5 @@
-//! Files that users wrote or were given: profiles, runner groups, rules, files of other tools, locks, plans of groups.
+//! Files from earlier releases: profiles, runner groups, rules, files of other tools, lock files and runner group
+//! plans.
 
 use std::fs;
 
@@ -29,14 +30,14 @@ fn a_lock_holds() {
         }
         let run = ["run", "--profile", "profile.yaml", "--sim"];
         let _ = kperf.run(&run).expect(0);
-        // Other bytes under the same name.
+        // Replace the plugin with a different component of the same name.
         let other = lock.with_file_name("components/reactive-generator-c.wasm");
         fs::copy(other, kperf.path("generator-c.wasm")).unwrap();
         kperf.run(&run).expect(5).says(&["kperf-plugins.lock"]);
     }
 }
 
-/// The program that made the group may be older than the image of its runners.
+/// The binary that created the group may be older than the runner image.
 #[test]
 fn runners_take_a_plan() {
     for plan in kept("group") {

@@ -1,4 +1,5 @@
-//! Reports of runs and results of networks: those of then are read, and those of today are what their schema said.
+//! Run reports and network results: files from earlier releases are still read, and current reports match the released
+//! schemas.
 
 use std::{fs, path::PathBuf};
 
@@ -10,7 +11,7 @@ use super::{assert_has, json, kept, kept_files, text};
 
 const SCHEMA: &str = "report-v1.schema.json";
 
-/// Fails unless a report of today is what all schemas said.
+/// Asserts that a current report matches every released schema.
 #[track_caller]
 fn assert_valid(kperf: &Kperf, name: &str) {
     for schema in kept(&format!("reports/{SCHEMA}")) {
@@ -49,7 +50,7 @@ fn reports_are_merged_and_compared() {
             assert_eq!(merged["overall"][count], before["overall"][count], "{name}");
         }
         if before["phases"] == json!([]) && before["distributions"] == json!([]) {
-            // Networks have no times that could be compared.
+            // Network reports have no latencies to compare.
             continue;
         }
         let mut again = before;
@@ -78,7 +79,7 @@ fn reports_of_today_are_what_the_schema_said() {
     }
 }
 
-/// Of then: bandwidths and times by both addresses of this machine.
+/// The stored results contain bandwidth and latency over both loopback addresses.
 #[test]
 fn results_of_networks_are_judged() {
     let kperf = kperf!();
@@ -104,7 +105,7 @@ fn results_of_networks_are_judged() {
     }
 }
 
-/// All was measured when its orchestrator was ended, so no worker has to come.
+/// All measurements had finished when the orchestrator was stopped, so no worker needs to connect.
 #[test]
 fn a_run_of_networks_goes_on_by_its_journal() {
     for journal in kept("net/journal.jsonl") {

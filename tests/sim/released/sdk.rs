@@ -1,11 +1,11 @@
-//! Plugins in Rust, as they were written for the SDK of a release: today's SDK compiles them, and their own tests pass.
-//! A release adds its sources here.
+//! Rust plugins written for a released SDK still compile with the current SDK, and their own tests pass. Each release
+//! adds its sources here.
 #![allow(
     dead_code,
     reason = "what a benchmark calls is only there in a component"
 )]
 
-// Skipped, as whoever formats the project would change what is kept.
+// `rustfmt::skip` prevents `cargo fmt` from changing the released sources.
 #[rustfmt::skip]
 #[path = "../../data/released/2026-12-24/sdk/benchmark.rs"]
 mod benchmark_of_2026_12_24;

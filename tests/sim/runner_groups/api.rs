@@ -1,5 +1,5 @@
-//! The way through the API without a cluster: the group is made in the simulator, which runs no processes, and the test
-//! is the kubelet.
+//! Runner groups that coordinate through the Kubernetes API. The group is created in the simulator, which runs no
+//! processes, so the test acts as the kubelet.
 
 use std::{
     fs,
@@ -20,7 +20,7 @@ fn get(client: &Client, path: &str) -> Value {
     client.get(path).unwrap().success().unwrap().json()
 }
 
-/// The files that a pod's projected volume would have.
+/// Writes the files of a runner pod's projected volume to a directory, and returns its path.
 fn mounted(kperf: &Kperf, client: &Client, group: &str) -> PathBuf {
     let job = get(
         client,
@@ -43,7 +43,7 @@ fn mounted(kperf: &Kperf, client: &Client, group: &str) -> PathBuf {
     folder
 }
 
-/// Starts one runner as its pod would.
+/// Starts a runner with the arguments and environment that it would have in its pod.
 fn runner(kperf: &Kperf, server: &SimServer, from: &Path, group: &str, index: u32) -> Program {
     let work = kperf.path(&format!("work-{index}"));
     let mut command = kperf.command(&["runner", "pod", "-v=2", "--from"]);
@@ -68,7 +68,7 @@ fn rg(kperf: &Kperf, server: &SimServer, words: &[&str]) -> Ran {
     kperf.run(&[&head, words].concat())
 }
 
-/// A pod that never runs keeps nobody waiting: not its siblings, and not who asks for the result.
+/// A pod that never starts blocks neither the other runners nor `rg result`.
 #[test]
 fn a_runner_that_never_comes_is_not_waited_for() {
     let kperf = kperf!();
@@ -81,7 +81,7 @@ fn a_runner_that_never_comes_is_not_waited_for() {
             .replace("total: 200", "total: 40")
     });
     let rg = |words: &[&str]| rg(&kperf, &server, words);
-    // No node is like that, so the simulator leaves the pods alone.
+    // No node matches the affinity, so the simulator leaves the pods pending.
     let run = [
         "run",
         "--runner-image=x",
@@ -91,7 +91,7 @@ fn a_runner_that_never_comes_is_not_waited_for() {
     rg(&run)
         .expect(0)
         .says(&["Kubernetes 1.28; before 1.29 a runner that fails is started again"]);
-    // Nothing is there yet, and the time is over: that is said, and is no reason to hang.
+    // No report exists when the timeout expires: the command reports this instead of hanging.
     rg(&["result", "pending", "--timeout=1s"]).expect(1).says(&[
         "what there is by now is merged",
         "no runner of group pending has a report",
@@ -154,7 +154,7 @@ fn runners_meet_and_report_through_the_api() {
             &format!("{NAMESPACE}/configmaps/carried.report-{index}"),
         );
         let mail: Value = serde_json::from_str(mailbox["data"]["mail"].as_str().unwrap()).unwrap();
-        // One clock for all.
+        // All runners share one clock.
         let ahead = mail["clock_ahead_ms"].as_i64().unwrap();
         assert!(ahead.abs() < 60_000, "{mail}");
     }
@@ -162,7 +162,7 @@ fn runners_meet_and_report_through_the_api() {
     let status: Value = serde_json::from_str(&status.stdout).unwrap();
     assert_eq!(status[0]["reported"], 3, "{status:#}");
 
-    // A component that was changed on its way is not run.
+    // A component that was corrupted in transit is not run.
     let part = fs::read_dir(&from)
         .unwrap()
         .map(|entry| entry.unwrap().path())

@@ -1,4 +1,4 @@
-//! `rg run --local N`: the whole way with processes of this machine.
+//! `rg run --local N`: end-to-end tests with runners as local processes.
 
 use std::{
     fs,
@@ -55,7 +55,7 @@ fn three_processes_are_one_report() {
     assert_eq!(whole["series"].as_array().unwrap().len(), 3);
     assert_eq!(metric(&whole, "runners", &[]), Some(3.0));
     starts(&whole, 3);
-    // The server's side of it, from before the start to the end.
+    // The server metrics cover the whole run, from before the start to the end.
     assert_eq!(server_lists(&whole), 300.0);
     assert!(
         !whole["findings"]
@@ -65,7 +65,7 @@ fn three_processes_are_one_report() {
     let flat = kperf.json("lists-kperf.json");
     assert_eq!(flat["total"], 300);
     assert!(flat["percentileLatencies"].is_array(), "{flat:#}");
-    // Every runner draws its own numbers, and the same ones again with the same seed.
+    // Each runner has its own random sequence, which is reproducible with the same seed.
     let series = |report: &Value| report["series"][0]["sent"].as_u64().unwrap();
     let again = kperf
         .run(&[
@@ -83,7 +83,7 @@ fn three_processes_are_one_report() {
     assert_eq!(series(&kperf.json("again.json")), series(&whole));
 }
 
-/// Requests for lists and watches that the server counted.
+/// The number of LIST and WATCH requests that the server counted.
 fn server_lists(report: &Value) -> f64 {
     let all = report["metrics"].as_array().unwrap().iter();
     let is_of_load = |verb: &Value| verb == "LIST" || verb == "WATCH";
@@ -120,7 +120,7 @@ loadProfile:
     run(&format!("{requests}40"), &[], 0);
     let report = run(&format!("{requests}39"), &[], 3);
     assert_eq!(report["thresholds"][0]["measured"], 40.0, "{report:#}");
-    // Nobody looked: it is neither kept nor missed.
+    // Without server metrics, the threshold is not evaluated.
     let report = run(&format!("{requests}39"), &["--server-metrics=off"], 0);
     assert_eq!(server_lists(&report), 0.0);
     assert_eq!(report["thresholds"].as_array().unwrap().len(), 0);
@@ -151,7 +151,7 @@ fn two_groups_run_at_the_same_time() {
     for group in ["a", "other"] {
         let report = kperf.json(&format!("{group}.json"));
         assert_eq!(report["overall"]["sent"], 100, "{group}");
-        // It cannot tell them apart, and says so.
+        // Server metrics cannot be attributed to one group, and a finding reports this.
         assert_eq!(server_lists(&report), 200.0);
         let findings = report["findings"].to_string();
         assert!(findings.contains("server/of-all-groups"), "{findings}");
@@ -161,12 +161,12 @@ fn two_groups_run_at_the_same_time() {
         .says(&["put {group} into the destination"]);
 }
 
-/// The folder where runners of this machine meet.
+/// The directory through which local runners coordinate.
 fn meeting(runner: &Runner) -> PathBuf {
     Path::new(runner.store.strip_prefix("dir:").unwrap()).to_owned()
 }
 
-/// One is killed while all are at work: the others count, and it is named.
+/// One runner is killed during the load. The result includes the other runners and names the missing one.
 #[test]
 fn a_runner_that_dies_is_named() {
     let kperf = kperf!();
@@ -187,7 +187,7 @@ fn a_runner_that_dies_is_named() {
         "--output",
         "json=whole.json",
     ]);
-    // 160 requests take eight seconds from the start that they agree on.
+    // 160 requests take eight seconds from the agreed start time.
     let mortal = group.until("all are at work", || {
         let mortal = runners(&format!("{name}-1")).pop().ok_or("no runner")?;
         let start = fs::read_to_string(meeting(&mortal).join("start.json"))
@@ -209,12 +209,12 @@ fn a_runner_that_dies_is_named() {
     assert_ne!(whole["verdict"], "certified", "somebody is missing");
     let findings = whole["findings"].to_string();
     assert!(findings.contains(&format!("{name}-1")), "{findings}");
-    // The limit of the profile is for the whole.
+    // The profile's threshold applies to the merged report.
     assert_eq!(whole["thresholds"][0]["expression"], "response p99 <= 5s");
     assert!(runners(&name).is_empty(), "nothing is left running");
 }
 
-/// However the process ends that they are for, runners of this machine end with it.
+/// Local runners exit with their parent process, even if it is killed.
 #[test]
 fn nothing_outlives_the_process() {
     let kperf = kperf!();
@@ -283,7 +283,7 @@ fn what_is_wrong_is_said_before_anything_runs() {
         .expect(2)
         .says(&["unsupported RunnerGroupSpec's URI scheme: http"]);
 
-    // In a cluster, whatever a stranger's component asks for has to be granted.
+    // In a cluster, every request of a third-party component needs a grant.
     let server = kperf.sim(&[]);
     mixed(&kperf, |text| {
         text.replace("grants: ['get:configmaps@ns-0']\n", "")

@@ -1,4 +1,4 @@
-//! The nine scenarios: what they send, and what happens beside it.
+//! The nine scenarios: the requests that they send, and their background workloads.
 
 use kperf_tests::kperf;
 use serde_json::{Value, json};
@@ -55,7 +55,7 @@ fn jobs_come_and_go_beside_the_load() {
     assert!(three.metric("jobs_completed") >= 1.0);
     assert_eq!(three.result["loadSpec"]["count"], 4);
 
-    // Between two deployments there is no Job to be read.
+    // The Job does not exist between two deployments, so reads of it may fail.
     let single = bench(
         &kperf,
         &sim,
@@ -133,7 +133,7 @@ fn deployments_are_restarted_beside_the_load() {
     assert!(size >= 2048 && size.is_multiple_of(1024), "{size}");
 }
 
-/// One pod is weighed, and no list of all of them is needed for that: it would be too much at once.
+/// The pod size is measured on one pod, because a list of all pods would be too large for one response.
 #[test]
 fn pods_may_be_large() {
     let kperf = kperf!();
@@ -187,7 +187,7 @@ fn config_maps_are_listed_and_updated() {
     assert_eq!(lists.result["info"]["configmapSizeInBytes"], 500);
     let time = lists.result["info"]["runningTime"].as_str().unwrap();
     let seconds: f64 = time.strip_suffix('s').unwrap().parse().unwrap();
-    // It was asked to run for two.
+    // The requested duration is two seconds.
     assert!(seconds >= 1.0, "{time}");
 
     let updates = bench(
@@ -205,7 +205,7 @@ fn config_maps_are_listed_and_updated() {
     );
     assert_eq!(updates.answered(), (300, 0));
     assert_eq!(updates.metric("watches"), 20.0);
-    // Patches that change nothing tell no watch.
+    // A patch that changes nothing produces no watch event.
     let patches = {
         let series = updates.report["series"].as_array().unwrap().iter();
         let patches = series.filter(|one| one["name"].as_str().unwrap().starts_with("PATCH"));
@@ -220,7 +220,7 @@ fn config_maps_are_listed_and_updated() {
     );
 }
 
-/// kperf's default is `default`; here it is a namespace that goes with the run.
+/// kperf defaults to the `default` namespace. Here, the run creates and deletes the namespace.
 #[test]
 fn a_namespace_that_is_there_is_refused_with_the_reason() {
     kperf!()
@@ -256,7 +256,7 @@ fn ciliums_objects_are_made_and_unmade() {
     assert_eq!(lists.sent("create ciliumidentities"), 40);
     assert_eq!(lists.sent("create ciliumendpoints"), 30);
     assert_eq!(lists.result["info"]["numCiliumIdentities"], 40);
-    // Had a definition stayed, it could not be made again.
+    // The second run would fail if a CRD were left over.
     let _ = bench(&kperf, &sim, "cilium_cr_list", &flags);
 }
 
@@ -275,7 +275,7 @@ fn a_series_of_phases_is_one_load() {
     let (succeeded, failed) = series.answered();
     assert_eq!(failed, 0);
     assert_eq!(series.sent("load-"), succeeded);
-    // The rush has its whole rate, from each of the two runners.
+    // The burst phase has its full rate from each of the two runners.
     let phases = series.report["phases"].as_array().unwrap();
     let rates = phases.iter().map(|phase| {
         assert!(phase["overall"]["sent"].as_u64() > Some(0), "{phase:#}");

@@ -1,4 +1,4 @@
-//! Scenarios that end in other ways than their own, and pools that are not theirs.
+//! Cleanup after a scenario is interrupted, killed or loses its stderr, and handling of existing node pools.
 
 use std::process::Stdio;
 
@@ -7,7 +7,7 @@ use kperf_tests::{Kperf, Program, SimServer, kperf};
 
 use super::{assert_clean, assert_no_pool};
 
-/// A scenario that has done something.
+/// Starts a scenario and waits until it reports progress.
 #[track_caller]
 fn at_work(kperf: &Kperf, sim: &SimServer) -> Program {
     let mut scenario = kperf.start(&[
@@ -25,7 +25,7 @@ fn at_work(kperf: &Kperf, sim: &SimServer) -> Program {
     scenario
 }
 
-/// Ctrl-C: what was measured is printed, and the nodes are gone.
+/// After Ctrl-C, the partial result is written and the nodes are deleted.
 #[test]
 fn an_interrupted_scenario_leaves_nothing() {
     let kperf = kperf!();
@@ -38,14 +38,15 @@ fn an_interrupted_scenario_leaves_nothing() {
     assert_clean(&kperf, &sim, &ran);
 }
 
-/// SIGKILL leaves no time for anything: what is left is shown, and goes, nodes and what plays them too.
+/// SIGKILL prevents the run's own cleanup. `cleanup` lists and deletes the leftover objects, including the nodes and
+/// their kwok controllers.
 #[test]
 fn a_killed_scenario_is_cleaned_up_after() {
     let kperf = kperf!();
     let sim = kperf.sim(&[]);
     let mut scenario = at_work(&kperf, &sim);
     scenario.kill();
-    // What plays the nodes is what was asked for.
+    // The node controllers use the requested kwok image.
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     let controllers = "/apis/apps/v1/namespaces/virtualnodes-kperf-io/statefulsets";
     let controllers = client.get(controllers).unwrap().text;
@@ -75,13 +76,13 @@ fn a_killed_scenario_is_cleaned_up_after() {
     assert_no_pool(&kperf, &sim);
 }
 
-/// As `2>&1 | head -1` does it: what is said is for nobody, and everything else goes on.
+/// As with `2>&1 | head -1`: messages are discarded, and the run continues.
 #[test]
 fn a_closed_stderr_ends_nothing() {
     let kperf = kperf!();
     let sim = kperf.sim(&[]);
     let mut command = kperf.command(&[
-        // What is logged goes there too.
+        // Log output also goes to stderr.
         "-vv",
         "bench",
         "node10_job1_pod100",
@@ -92,7 +93,7 @@ fn a_closed_stderr_ends_nothing() {
         "--result",
         "result.json",
     ]);
-    // Nobody reads, and nobody can: the other end is closed.
+    // Close the read end of the pipe, so that every write fails.
     let (reader, writer) = std::io::pipe().unwrap();
     drop(reader);
     command.stdout(Stdio::null()).stderr(writer);
@@ -102,7 +103,7 @@ fn a_closed_stderr_ends_nothing() {
     assert_no_pool(&kperf, &sim);
 }
 
-/// Nodes of somebody else are not taken.
+/// A scenario does not take over nodes that it did not create.
 #[test]
 fn a_pool_of_that_name_is_somebodys() {
     let kperf = kperf!();

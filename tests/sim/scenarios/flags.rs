@@ -1,4 +1,4 @@
-//! Flags of the scenarios, and a scenario that is somebody else's component.
+//! Scenario flags, and third-party components as scenarios.
 
 use kperf_tests::{kperf, plugin::watch_propagation};
 use serde_json::{Value, json};
@@ -91,7 +91,7 @@ fn flags_come_from_the_scenario() {
     );
 }
 
-/// What kperf takes with every scenario is taken.
+/// Flags that kperf accepts for every scenario are accepted even where they have no effect.
 #[test]
 fn kperfs_own_command_lines_are_understood() {
     let kperf = kperf!();
@@ -132,7 +132,7 @@ fn kperfs_own_command_lines_are_understood() {
     );
 }
 
-/// A stranger's benchmark is a scenario too; what it may do, the user says.
+/// A third-party benchmark can run as a scenario, with the grants that the user gives it.
 #[test]
 fn a_third_partys_scenario() {
     let kperf = kperf!();
@@ -153,7 +153,7 @@ fn a_third_partys_scenario() {
     let ran = kperf.run(&arguments).expect(0);
     let whole: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(whole["loadSpec"]["count"], 1);
-    // Its load, not what it created beside it.
+    // The result covers only the load, not the requests that created objects in the background.
     let by_url = keys(&whole["result"]["percentileLatenciesByURL"]);
     assert!(
         by_url.iter().all(|key| key.starts_with("LIST")) && !by_url.is_empty(),
@@ -161,7 +161,7 @@ fn a_third_partys_scenario() {
     );
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
 
-    // The same component as a bundled one may not do what its name gets that one.
+    // A copy of a built-in component does not get the grants of the built-in plugin.
     let copy = kperf.path("scenario.wasm");
     let bundled = kperf_host::plugins::find("node10_job1_pod100").unwrap();
     std::fs::write(&copy, bundled.bytes).unwrap();
@@ -205,7 +205,7 @@ fn a_third_partys_scenario() {
     ]
     .concat();
     let _ = kperf.run(&granted).expect(0);
-    // Runners may not do what the run may not, wherever they are.
+    // Runners are limited to the grants of the run, wherever they run.
     let locally = [
         &strange[..],
         &[

@@ -1,12 +1,11 @@
-//! Load from processes of this machine.
+//! Scenarios whose load comes from local runner processes.
 
 use kperf_tests::kperf;
 use serde_json::{Value, json};
 
 use super::bench;
 
-/// Processes of this machine, each with the whole profile, are one load: in kperf's result, in the report, and when one
-/// of them dies.
+/// Each local runner sends the whole profile. The kperf-format result and the report combine all runners into one load.
 #[test]
 fn runners_of_this_machine_are_one_load() {
     let kperf = kperf!();
@@ -42,7 +41,7 @@ fn runners_of_this_machine_are_one_load() {
     assert!(three.metric("jobs_completed") >= 1.0);
 }
 
-/// A plugin says how many runners a load has: as processes of this machine only so many are possible.
+/// The plugin chooses the number of runners, but the host limits the number of local processes.
 #[test]
 fn runners_of_this_machine_are_few() {
     let kperf = kperf!();

@@ -1,4 +1,4 @@
-//! What a Prometheus may answer, from one that answers just that.
+//! Prometheus queries against a mock server with canned responses.
 
 use std::{
     io::{BufRead as _, BufReader, Read as _, Write as _},
@@ -11,12 +11,13 @@ use kperf_tests::{
     report::{finding, metric, validate},
 };
 
-/// Answers queries by their text, those that it does not know with 1; its URL. The thread ends with the test.
+/// Starts a mock Prometheus and returns its URL. The query text selects the response; unknown queries return 1. The
+/// server thread runs until the test process exits.
 pub(crate) fn prometheus() -> String {
     behind(None)
 }
 
-/// The same behind a proxy that refuses POST with this status, if any.
+/// Starts the mock behind a proxy that rejects POST requests with `post_status`, if it is set.
 fn behind(refusal: Option<&'static str>) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -77,7 +78,7 @@ fn answer(stream: TcpStream, refusal: Option<&str>) {
         "infinite" => vector(&["+Inf"]),
         "wrong" => error("400 Bad Request", "bad_data"),
         "slow" => error("503 Service Unavailable", "timeout"),
-        // Not a word, as a process that was ended.
+        // Close the connection without a response, like a process that was killed.
         "gone" => return,
         _ => vector(&["1"]),
     };
@@ -160,7 +161,7 @@ fn failures_count_more_than_the_limits_that_they_miss() {
         );
         let ran = audit(&kperf, &url, &queries).expect(code);
         assert!(ran.stdout.contains("query b: "), "{}", ran.stdout);
-        // What was answered is not lost.
+        // The results of the successful queries are still reported.
         let report = kperf.json("a.json");
         validate(&report);
         assert_eq!(metric(&report, "fine", &[]), Some(1.0));

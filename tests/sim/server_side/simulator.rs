@@ -1,4 +1,4 @@
-//! What a newcomer sees with `--sim`.
+//! Server-side metrics scraped from the simulator.
 
 use kperf_tests::{
     kperf,
@@ -26,7 +26,7 @@ fn the_servers_numbers_stand_beside_the_clients() {
             "json=r.json",
         ])
         .expect(0);
-    // Half of them are in the first bucket of the server's histogram, of which nothing but its bound is known.
+    // The median is in the first bucket of the server's histogram, so only its upper bound is known.
     for part in ["server's side", "LIST nodes", "interpolated", "≤ 5.00ms"] {
         assert!(ran.stdout.contains(part), "{part}:\n{}", ran.stdout);
     }
@@ -43,7 +43,7 @@ fn the_servers_numbers_stand_beside_the_clients() {
     let bound = [&NODES[..], &bound].concat();
     assert_eq!(metric(&report, "server_latency", &bound), Some(0.005));
     assert!(metric(&report, "server_cores", &[]).is_some_and(|cores| cores >= 1.0));
-    // The simulator's threads alone; the memory of its process is the client's too.
+    // CPU time covers only the simulator's threads. Memory is not reported, because the client shares the process.
     assert!(metric(&report, "server_cpu", &[]).is_some_and(|seconds| seconds > 0.0));
     assert_eq!(metric(&report, "server_memory", &[]), None);
     for code in [
@@ -83,10 +83,10 @@ fn intervals_and_silence_as_asked() {
     let (ran, report) = run(&["--server-metrics-interval", "200ms"]);
     validate(&report);
     ran.says(&["server 127.0.0.1:", "/s answered"]);
-    // Ten on a machine with nothing else to do.
+    // An idle machine produces ten intervals.
     let rates = metrics(&report, "server_interval_rate");
     assert!(rates.len() >= 3, "{rates:?}");
-    // The simulator is a process of its own here.
+    // The simulator runs in a separate process here.
     assert!(metric(&report, "server_memory", &[("when", "max")]).is_some_and(|bytes| bytes > 1e6));
     let answered = report["overall"]["succeeded"].as_f64();
     assert_eq!(metric(&report, "server_requests", &NODES), answered);
@@ -95,7 +95,7 @@ fn intervals_and_silence_as_asked() {
     assert!(!ran.stdout.contains("server's side"), "{}", ran.stdout);
     assert_eq!(metric(&report, "server_cores", &[]), None);
 
-    // Limits are on any metric.
+    // Thresholds can use any metric, including server metrics.
     let (_, report) = run(&[
         "--threshold",
         "server-requests{verb=\"LIST\",resource=\"nodes\"} >= 100",
@@ -123,7 +123,7 @@ fn what_the_simulator_rejects_is_counted() {
     let report = kperf.json("r.json");
     let refused = report["overall"]["errors"]["http/429"].as_f64().unwrap();
     let rejected = metric(&report, "server_rejected", &[]).unwrap();
-    // A look of ours may have been refused too.
+    // A scrape of `/metrics` may have been rejected too.
     assert!(
         rejected >= refused && refused > 20.0,
         "{rejected} {refused}"

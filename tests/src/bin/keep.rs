@@ -1,4 +1,4 @@
-//! Keeps what a release gives its users, as `tests/data/released/README.md` says.
+//! Saves a snapshot of a release's public interface and reports. See `tests/data/released/README.md`.
 
 use std::{fs, path::PathBuf};
 
@@ -12,9 +12,9 @@ use kperf_tests::{
 
 #[derive(Parser)]
 struct Arguments {
-    /// The version that is released.
+    /// The version being released.
     version: String,
-    /// Its binary.
+    /// The release binary.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
 }

@@ -1,11 +1,11 @@
-//! Commands with their flags, the hidden ones too, as clap knows them.
+//! Snapshot of all commands and flags, including hidden ones, taken from the clap definitions.
 
 use clap::{Arg, ArgAction, Command, CommandFactory as _};
 use kperf_host::cli::Cli;
 
 use super::{ANY_TEXT, MUST_BE_GIVEN, Promises, choice};
 
-/// All commands of the binary.
+/// Returns a snapshot of all commands of the binary.
 #[must_use]
 pub fn promises() -> Promises {
     let (mut promises, mut cli) = (Promises::default(), Cli::command());
@@ -14,7 +14,7 @@ pub fn promises() -> Promises {
     promises
 }
 
-/// Adds the flags that a scenario has besides those of all, which `bench` lists.
+/// Adds the flags of a scenario, except for the common flags that are listed under `bench`.
 pub(super) fn add_scenario(promises: &mut Promises, name: &str, mut command: Command) {
     command.build();
     let (mut own, all) = (Promises::default(), self::promises());
@@ -26,10 +26,10 @@ pub(super) fn add_scenario(promises: &mut Promises, name: &str, mut command: Com
     }
 }
 
-/// Adds a built command and those below it, each under all of its names. `path` has the words before.
+/// Adds a built command and its subcommands, each under all of its aliases. `path` is the command path so far.
 fn add(promises: &mut Promises, command: &Command, path: &str) {
     for arg in command.get_arguments() {
-        // `--help` and `--version` are clap's. What every command has stands at the top alone.
+        // Skip `--help` and `--version`, which clap provides. Global flags are listed only at the top level.
         let is_told = matches!(arg.get_id().as_str(), "help" | "version")
             || (arg.is_global_set() && !path.is_empty());
         if is_told {
@@ -50,7 +50,7 @@ fn add(promises: &mut Promises, command: &Command, path: &str) {
     }
 }
 
-/// Its names with their dashes; of an argument without any, its place.
+/// Returns all spellings of a flag, including dashes, or the index of a positional argument.
 fn names(arg: &Arg) -> Vec<String> {
     if let Some(place) = arg.get_index() {
         return vec![format!("#{place}")];

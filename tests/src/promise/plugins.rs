@@ -1,4 +1,4 @@
-//! Bundled plugins: their names, the keys of their configurations, and the flags that `bench` has for them.
+//! Snapshot of the built-in plugins: their names, configuration keys and `bench` flags.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::{ANY_TEXT, MUST_BE_GIVEN, Promises, choice, commands};
 use crate::Kperf;
 
-/// What these plugins are and take, by what `plugin inspect` says of each.
+/// Returns a snapshot of the named plugins, based on the output of `plugin inspect`.
 #[must_use]
 #[track_caller]
 pub fn promises<'a>(kperf: &Kperf, names: impl IntoIterator<Item = &'a str>) -> Promises {
@@ -33,7 +33,7 @@ pub fn promises<'a>(kperf: &Kperf, names: impl IntoIterator<Item = &'a str>) -> 
     promises
 }
 
-/// The plugins among these names.
+/// Returns the names of the plugins in a snapshot.
 pub fn names(promises: &Promises) -> impl Iterator<Item = &str> {
     let is_plugin = |facts: &BTreeSet<String>| facts.iter().any(|fact| fact.starts_with("world "));
     let plugins = promises.0.iter().filter(move |(_, facts)| is_plugin(facts));
@@ -46,8 +46,8 @@ struct Keys<'a> {
 }
 
 impl<'a> Keys<'a> {
-    /// Adds the keys that a part of the schema describes. `within` has the references that led here, as a key may hold
-    /// another of its own kind.
+    /// Adds the keys that a subschema describes. `ref_stack` holds the references being expanded, because schemas can
+    /// be recursive.
     fn below(&mut self, part: &'a Value, path: &str, within: &mut Vec<&'a str>) {
         if !part.is_object() {
             return;

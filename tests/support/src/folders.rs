@@ -1,4 +1,4 @@
-//! Where things are: the repository, what is built, and what is kept between runs.
+//! Locations of the repository, the build output and the persistent cache.
 
 use std::{
     env, io,
@@ -13,7 +13,7 @@ pub fn repository() -> PathBuf {
         .map_or_else(PathBuf::new, Path::to_path_buf)
 }
 
-/// The target folder that this build uses.
+/// The Cargo target directory of this build.
 pub fn target() -> PathBuf {
     env::current_exe()
         .ok()
@@ -25,7 +25,7 @@ pub fn target() -> PathBuf {
         .unwrap_or_else(|| repository().join("target"))
 }
 
-/// What outlives a build: `$XDG_CACHE_HOME/kperf-host`, else `~/.cache/kperf-host`.
+/// The cache directory that outlives a build: `$XDG_CACHE_HOME/kperf-host`, or else `~/.cache/kperf-host`.
 pub fn cache() -> io::Result<PathBuf> {
     let cache = match env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()) {
         Some(cache) => PathBuf::from(cache),

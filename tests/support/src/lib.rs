@@ -1,6 +1,10 @@
-//! What the tests of all crates share: [`skip`] is the switch for those that need more than Rust, [`eventually`] and
-//! [`Program`] wait, [`plugin`] builds components of strangers, [`Port`] is a port that stays free, and [`Pushgateway`] a
-//! real one.
+//! Test helpers shared by all crates.
+//!
+//! - [`skip`] skips tests that need more than Rust, unless they are enabled.
+//! - [`eventually`] polls a condition, and [`ChildProcess`] runs a program and captures its output.
+//! - [`plugin`] builds third-party plugins.
+//! - [`Port`] reserves a free port.
+//! - [`Pushgateway`] runs a real Pushgateway.
 
 pub mod folders;
 pub mod plugin;

@@ -1,5 +1,4 @@
-//! Components that tests bring along, built as their authors would build them, each project once for all tests of a
-//! process.
+//! Builds the plugins that tests use, the same way their authors would. Each project is built once per test process.
 
 use std::{
     collections::HashMap,
@@ -13,10 +12,10 @@ use crate::{
     program::fail,
 };
 
-/// Folders of projects that were built, with where their components are.
+/// Maps each built project to the directory that contains its components.
 static BUILT: Mutex<Option<HashMap<PathBuf, PathBuf>>> = Mutex::new(None);
 
-/// A guest that misbehaves as its configuration says: a `generator`, an `exporter` or a `benchmark`.
+/// A plugin that misbehaves as configured. `kind` is `generator`, `exporter` or `benchmark`.
 #[track_caller]
 pub fn hostile(kind: &str) -> PathBuf {
     build(
@@ -25,8 +24,8 @@ pub fn hostile(kind: &str) -> PathBuf {
     )
 }
 
-/// A plugin that does what its configuration says, step by step, as a hostile author would: a `generator`, an
-/// `exporter`, a `benchmark` or a `tool`.
+/// A plugin that executes the steps in its configuration, to simulate a malicious author. `kind` is `generator`,
+/// `exporter`, `benchmark` or `tool`.
 #[track_caller]
 pub fn scripted(kind: &str) -> PathBuf {
     build(
@@ -35,13 +34,13 @@ pub fn scripted(kind: &str) -> PathBuf {
     )
 }
 
-/// A generator whose configuration schema takes forever to check.
+/// A generator whose configuration schema takes practically forever to validate against.
 #[track_caller]
 pub fn endless_schema() -> PathBuf {
     build(&repository().join("tests/components"), "endless_schema")
 }
 
-/// A benchmark as a third party would write it.
+/// The example third-party benchmark.
 #[track_caller]
 pub fn watch_propagation() -> PathBuf {
     build(
@@ -50,7 +49,7 @@ pub fn watch_propagation() -> PathBuf {
     )
 }
 
-/// A generator as a third party would write it.
+/// The example third-party generator.
 #[track_caller]
 pub fn hot_configmaps() -> PathBuf {
     build(
@@ -59,16 +58,16 @@ pub fn hot_configmaps() -> PathBuf {
     )
 }
 
-/// A tool as a third party would write it.
+/// The example third-party tool.
 #[track_caller]
 pub fn nuttcp() -> PathBuf {
     build(&repository().join("examples/tool-third-party"), "nuttcp")
 }
 
-/// Builds a project outside the workspace, unless that was done, and returns one of its components.
+/// Builds a project outside the workspace, unless it is already built, and returns the path of the named component.
 #[track_caller]
 pub fn build(project: &Path, name: &str) -> PathBuf {
-    // Held while it is built: cargo would let others wait for its own lock, too.
+    // Hold the lock during the build: concurrent builds would block on Cargo's own lock anyway.
     let mut built = BUILT.lock().unwrap_or_else(PoisonError::into_inner);
     let folder = built
         .get_or_insert_default()
@@ -89,17 +88,17 @@ fn cargo_build(project: &Path) -> PathBuf {
     let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
     command
         .args(["build", "--release", "--target", "wasm32-wasip2"])
-        // A new project has no lock file yet; those that are kept must not change.
+        // A new project has no lock file yet; an existing lock file must not change.
         .args(project.join("Cargo.lock").is_file().then_some("--locked"))
         .current_dir(project)
         .env("CARGO_TARGET_DIR", &target)
-        // The projects ask for the fastest code, which takes the longest to build.
+        // The projects' release profiles optimise for speed, which makes them slow to build.
         .env("CARGO_PROFILE_RELEASE_OPT_LEVEL", "1")
         .env("CARGO_PROFILE_RELEASE_LTO", "off")
         .env_remove("RUSTFLAGS")
         .env_remove("CARGO_ENCODED_RUSTFLAGS")
         .env_remove("CARGO_BUILD_TARGET");
-    // Without a time limit: on a busy machine a first build takes longer than any wait of a test.
+    // No timeout: on a busy machine, a first build can take longer than `WAIT_TIMEOUT`.
     let built = command.output();
     let built = built.unwrap_or_else(|error| fail(&format!("cannot start cargo: {error}")));
     let said = String::from_utf8_lossy(&built.stderr);

@@ -1,8 +1,8 @@
-//! Free ports that stay ours while nothing listens on them.
+//! Reserves free ports, even while nothing listens on them.
 //!
-//! Between the choice of a port and the program that listens on it there is a while, and some are stopped and started
-//! again. Two things keep others away: the port lies below the range that the kernel hands out to outgoing connections,
-//! and a lock file, there as long as the port is taken, tells other tests of this user.
+//! Some time passes between choosing a port and a program listening on it, and some programs are restarted. Two things
+//! prevent conflicts: the port is below the kernel's ephemeral port range, and a lock file marks it as reserved for
+//! other tests of the same user.
 
 use std::{
     fs::{self, File},
@@ -15,15 +15,15 @@ use std::{
 
 use crate::folders;
 
-/// Below every kernel's default range for outgoing connections (Linux begins at 32768).
+/// Below the default ephemeral port range of every kernel (on Linux it starts at 32768).
 const RANGE: std::ops::Range<u16> = 20_000..32_000;
 
-/// A port that was free when it was taken. It is given back when dropped.
+/// A port that was free when it was reserved. It is released on drop.
 #[derive(Debug)]
 pub struct Port {
     number: u16,
     lock: PathBuf,
-    /// Locked for as long as it is open.
+    /// The file stays locked while it is open.
     _taken: File,
 }
 
@@ -45,7 +45,7 @@ impl Port {
                 lock,
                 _taken: taken,
             };
-            // On every address: programs of tests listen on many of them.
+            // Check all interfaces, because the programs under test listen on various addresses.
             if TcpListener::bind((Ipv4Addr::UNSPECIFIED, number)).is_ok() {
                 return Ok(port);
             }
@@ -60,13 +60,13 @@ impl Port {
 
 impl Drop for Port {
     fn drop(&mut self) {
-        // Still locked, so the file at this path is ours.
+        // The lock is still held, so the file at this path belongs to this reservation.
         fs::remove_file(&self.lock).ok();
     }
 }
 
-/// True if the lock on this file is ours, and it is still the one that others find at its path: between our opening
-/// and our locking it, its last owner may have removed it.
+/// Tries to lock `file`. Returns true if that succeeds and `path` still refers to the same file: the previous owner may
+/// have removed it between opening and locking.
 fn is_locked(file: &File, path: &Path) -> bool {
     let identity = |of: &fs::Metadata| (of.dev(), of.ino());
     file.try_lock().is_ok()
@@ -107,7 +107,7 @@ mod tests {
         drop(port);
         assert!(!lock.exists());
 
-        // This number is outside of the range, so no other process makes the file.
+        // This port is outside `PORT_RANGE`, so no other process creates the file.
         let abandoned = folder.join("19999");
         fs::write(&abandoned, "").unwrap();
         let port = Port::take().unwrap();

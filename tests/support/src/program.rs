@@ -1,4 +1,4 @@
-//! Programs that tests start, and the one way in which tests wait for something.
+//! Child processes started by tests, and the polling loop that all tests use to wait.
 
 use std::{
     fmt::Write as _,
@@ -9,12 +9,13 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Longest wait of a test. It only ends tests that hang: nothing that works takes so long, however busy the machine is.
+/// Timeout for every wait in a test. It only catches hangs: a working test never takes this long, even on a busy
+/// machine.
 pub const LONGEST: Duration = Duration::from_secs(300);
 
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Calls `look` until it succeeds. Its error says why it does not yet.
+/// Polls `check` until it succeeds. On timeout, the test fails with `description` and the last error.
 #[track_caller]
 pub fn eventually<T>(what: &str, look: impl FnMut() -> Result<T, String>) -> T {
     wait(what, None, look)
@@ -28,7 +29,7 @@ fn wait<T>(
 ) -> T {
     let end = Instant::now() + LONGEST;
     loop {
-        // Checked before the look, so that the look sees the last action of the program.
+        // Read the exit status first, so that `check` sees the last action of the process.
         let has_ended = program.as_mut().is_some_and(|program| program.has_ended());
         let why = match look() {
             Ok(found) => return found,
@@ -42,7 +43,7 @@ fn wait<T>(
     }
 }
 
-/// A started program. It is killed when dropped, so that a failed test leaves nothing running.
+/// A running program. It is killed on drop, so a failed test leaves nothing running.
 #[derive(Debug)]
 pub struct Program {
     words: String,
@@ -53,14 +54,14 @@ pub struct Program {
 }
 
 impl Program {
-    /// Starts a program, and keeps all that it prints.
+    /// Starts a program and captures its stdout and stderr.
     #[track_caller]
     pub fn start(mut command: Command) -> Self {
         command.stdout(Stdio::piped()).stderr(Stdio::piped());
         Self::spawn(command)
     }
 
-    /// Starts a program whose output goes where the command says; what goes to pipes is kept.
+    /// Starts a program with the command's own stdio settings. Only piped streams are captured.
     #[track_caller]
     pub fn spawn(mut command: Command) -> Self {
         let mut words = command.get_program().to_string_lossy().into_owned();
@@ -83,12 +84,11 @@ impl Program {
         self.child.id()
     }
 
-    /// What it has written to standard error so far.
+    /// Returns the stderr output so far.
     pub fn said(&self) -> String {
         self.stderr.text()
     }
 
-    /// True once it is over.
     pub fn has_ended(&mut self) -> bool {
         if self.status.is_none() {
             self.status = self.child.try_wait().ok().flatten();
@@ -100,13 +100,13 @@ impl Program {
         self.status.is_some()
     }
 
-    /// As [`eventually`], for what comes only while this program runs.
+    /// Like [`eventually`], but fails as soon as the process exits without the condition being met.
     #[track_caller]
     pub fn until<T>(&mut self, what: &str, look: impl FnMut() -> Result<T, String>) -> T {
         wait(what, Some(self), look)
     }
 
-    /// Waits until standard error has a whole line that fits, and returns it.
+    /// Waits for a complete line on stderr that matches `predicate`, and returns it.
     #[track_caller]
     pub fn until_line(&mut self, what: &str, fits: impl Fn(&str) -> bool) -> String {
         let stderr = self.stderr.clone();
@@ -118,26 +118,26 @@ impl Program {
         })
     }
 
-    /// Waits until standard error has this text.
+    /// Waits until a line on stderr contains `text`.
     #[track_caller]
     pub fn until_says(&mut self, part: &str) {
         self.until_line(part, |line| line.contains(part));
     }
 
-    /// Sends Ctrl-C's signal; nothing if it has ended.
+    /// Sends SIGINT, unless the process has exited.
     pub fn interrupt(&mut self) {
         if !self.has_ended() {
             signal(self.id(), "INT");
         }
     }
 
-    /// Kills it, and returns when it is gone.
+    /// Kills the process and waits for it to exit.
     pub fn kill(&mut self) {
         self.child.kill().ok();
         self.status = self.child.wait().ok();
     }
 
-    /// Waits for its end.
+    /// Waits for the process to exit and returns its output.
     #[track_caller]
     pub fn end(&mut self) -> Ran {
         let end = Instant::now() + LONGEST;
@@ -148,7 +148,7 @@ impl Program {
                 self.stderr.finish();
                 fail(&format!("no end within {LONGEST:?}\n{}", self.account()));
             }
-            // Most are short, and there are many.
+            // Poll more often here: tests run many processes, and most exit quickly.
             thread::sleep(PAUSE / 4);
         }
         Ran {
@@ -158,7 +158,7 @@ impl Program {
         }
     }
 
-    /// What it is, how it ended, and all that it printed.
+    /// Describes the command line, its status and its output, for failure messages.
     fn account(&self) -> String {
         let end = match self.status {
             Some(status) => format!("ended: {status}"),
@@ -179,9 +179,9 @@ impl Drop for Program {
     }
 }
 
-/// Sends a signal, such as `KILL`, to a process that is no [`Program`].
+/// Sends a signal, such as `KILL`, to any process, including one that is not a [`ChildProcess`].
 pub fn signal(process: u32, signal: &str) {
-    // The shell's own `kill`: there may be no other.
+    // Use the shell built-in, because a `kill` binary may not be installed.
     Command::new("sh")
         .args(["-c", &format!("kill -{signal} {process}")])
         .stderr(Stdio::null())
@@ -195,7 +195,7 @@ pub(crate) fn fail(why: &str) -> ! {
     panic!("{why}")
 }
 
-/// One of a program's outputs, read as it comes, so that the program never waits for the test.
+/// An output stream of a process. A thread reads it continuously, so the process never blocks on a full pipe.
 #[derive(Clone, Debug, Default)]
 struct Pipe {
     bytes: Arc<Mutex<Vec<u8>>>,
@@ -224,7 +224,8 @@ impl Pipe {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// Reads the rest after the end of the program. What it started may live on with the pipe, so there is a limit.
+    /// Reads the remaining output after the process exits. The wait is bounded, because a descendant may keep the pipe
+    /// open.
     fn finish(&self) {
         let end = Instant::now() + Duration::from_secs(10);
         let reader = self.reader.lock().unwrap_or_else(PoisonError::into_inner);
@@ -234,17 +235,17 @@ impl Pipe {
     }
 }
 
-/// What a program printed and how it ended.
+/// The exit code and output of a finished process.
 #[derive(Debug)]
 pub struct Ran {
-    /// Exit code; none after a signal.
+    /// The exit code, or `None` if the process was killed by a signal.
     pub code: Option<i32>,
     pub stdout: String,
     pub stderr: String,
 }
 
 impl Ran {
-    /// Fails with everything that was printed unless the exit code is `code`.
+    /// Asserts the exit code. The failure message includes stdout and stderr.
     #[track_caller]
     pub fn expect(self, code: i32) -> Self {
         assert_eq!(
@@ -257,7 +258,7 @@ impl Ran {
         self
     }
 
-    /// Fails unless standard error holds every one of `parts`.
+    /// Asserts that stderr contains every string in `parts`.
     #[track_caller]
     pub fn says(&self, parts: &[&str]) {
         for part in parts {
@@ -269,7 +270,7 @@ impl Ran {
         }
     }
 
-    /// The id of a run of `kperf-host`, as the first line of a benchmark says it.
+    /// Returns the run ID from the first line that a benchmark prints to stderr.
     #[track_caller]
     pub fn run_id(&self) -> String {
         let line = self.stderr.lines().find(|line| line.starts_with("run r"));
@@ -299,7 +300,7 @@ mod tests {
         assert_eq!((&*ran.stdout, &*ran.stderr), ("out\n", "err\n"));
     }
 
-    /// Nobody waits for a program that has ended.
+    /// The wait must fail immediately instead of running into the timeout.
     #[test]
     fn waiting_fails_with_the_program() {
         let begun = Instant::now();
@@ -317,7 +318,8 @@ mod tests {
 
     #[test]
     fn a_signal_arrives() {
-        // Not INT: a shell cannot trap what the tests were started to ignore, as they are in the background of a script.
+        // Use TERM rather than INT: tests started in the background of a script inherit an ignored SIGINT, which a
+        // shell cannot trap.
         let mut program = shell("trap 'exit 7' TERM; echo ready >&2; while :; do sleep 0.01; done");
         program.until_says("ready");
         signal(program.id(), "TERM");

@@ -8,7 +8,7 @@ use std::{
 
 use crate::{Port, Program, skip_without};
 
-/// A real Pushgateway on loopback, which ends when dropped.
+/// A real Pushgateway on the loopback interface, which is killed on drop.
 #[derive(Debug)]
 pub struct Pushgateway {
     address: String,
@@ -17,7 +17,7 @@ pub struct Pushgateway {
 }
 
 impl Pushgateway {
-    /// Starts one and waits until it is ready; none where the test is to be skipped.
+    /// Starts a Pushgateway and waits until it is ready. Returns `None` if the test should be skipped.
     pub fn start() -> io::Result<Option<Self>> {
         const PROGRAM: &str = "prometheus-pushgateway";
         if skip_without(&[PROGRAM]) {
@@ -46,12 +46,12 @@ impl Pushgateway {
         &self.address
     }
 
-    /// The value of `--output` that pushes to it.
+    /// The `--output` value that pushes to this Pushgateway.
     pub fn output(&self) -> String {
         format!("pushgateway=http://{}", self.address)
     }
 
-    /// Asks it something; status and body of the answer.
+    /// Sends a request and returns the response status and body.
     pub fn ask(
         &self,
         method: &str,
@@ -62,7 +62,7 @@ impl Pushgateway {
         ask(&self.address, method, path, headers, body)
     }
 
-    /// The body of its answer to a GET; empty when there is none.
+    /// Sends a GET request and returns the response body, or an empty string if the request fails.
     pub fn get(&self, path: &str) -> String {
         self.ask("GET", path, &[], b"")
             .map_or_else(|_| String::new(), |(_, body)| body)
@@ -77,7 +77,7 @@ fn ask(
     body: &[u8],
 ) -> io::Result<(u16, String)> {
     let mut stream = TcpStream::connect(address)?;
-    // 1.0, so that the body comes in one piece.
+    // Use HTTP/1.0 to avoid a chunked response.
     let mut head = format!(
         "{method} {path} HTTP/1.0\r\nhost: {address}\r\ncontent-length: {}\r\n",
         body.len()

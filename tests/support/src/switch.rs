@@ -1,7 +1,7 @@
-//! The one switch of the tests.
+//! Opt-in for tests that need more than Rust.
 //!
-//! Without it, a test that needs more than Rust looks for nothing, builds nothing and starts nothing. With
-//! `KPERF_TESTS=all` it runs, and fails where something is missing.
+//! By default such a test is skipped before it looks for, builds or starts anything. With `KPERF_TESTS=all` it runs,
+//! and fails if a prerequisite is missing.
 
 use std::{
     env,
@@ -9,11 +9,11 @@ use std::{
     thread,
 };
 
-/// The environment variable. Its only value is `all`.
+/// The environment variable that enables all tests. Its only valid value is `all`.
 pub const SWITCH: &str = "KPERF_TESTS";
 
-/// True if the calling test is to return at once, as it needs something that the switch does not allow. One line on
-/// standard error says so.
+/// Returns true if the calling test should return immediately because `KPERF_TESTS=all` is not set. In that case,
+/// prints a line to stderr that names what the test needs.
 pub fn skip(needs: &str) -> bool {
     let value = env::var_os(SWITCH).unwrap_or_default();
     if value == "all" {
@@ -24,12 +24,12 @@ pub fn skip(needs: &str) -> bool {
         "{SWITCH}={}: the only value is `all`",
         value.display()
     );
-    // Not with eprintln!: the output of a test that passes is thrown away.
+    // Bypass eprintln!, because libtest discards the captured output of passing tests.
     writeln!(io::stderr(), "{}", skipped(&test(), needs)).ok();
     true
 }
 
-/// The same for a test that needs programs of this machine.
+/// Like [`skip`], for a test that needs the given programs. If the test is enabled, asserts that they are in `PATH`.
 #[track_caller]
 pub fn skip_without(programs: &[&str]) -> bool {
     if skip(&programs.join(" and ")) {
@@ -45,7 +45,8 @@ pub fn skip_without(programs: &[&str]) -> bool {
     false
 }
 
-/// The name of the calling test, as its thread has it. With one thread for all, libtest says the name itself.
+/// Returns the name of the calling test, taken from its thread. With a single test thread, libtest prints the name
+/// itself.
 fn test() -> String {
     let thread = thread::current();
     match thread.name().and_then(|name| name.rsplit("::").next()) {

@@ -1,5 +1,5 @@
-//! The one place that decides what a plugin may ask of an API server: calls of a benchmark by [`Gate::decide`],
-//! requests of a load, one by one before they are sent, by [`Gate::check`].
+//! The single place that authorises plugin requests to an API server. [`Gate::authorize`] checks benchmark calls, and
+//! [`Gate::check`] checks each load request before it is sent.
 
 use std::collections::BTreeSet;
 
@@ -14,22 +14,22 @@ use crate::access::{
 };
 use crate::api::{ApiFailure, Code};
 
-/// Most grants, and most paths, that are noted as missing.
+/// Maximum number of missing grants, and of ungrantable paths, that are recorded.
 const MAX_NOTED: usize = 2048;
 
-/// What plugins may ask of an API server, as the user decided.
+/// The access to an API server that the user has given to plugins.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Access {
     pub policy: Policy,
-    /// True if bundled generators need no grant, since the user wrote what they send.
+    /// Whether built-in generators need no grants, because the user specifies the requests that they send.
     pub trusts_bundled: bool,
-    /// True if the server was started for this run, so that nothing on it can be harmed. Then everything is allowed,
-    /// and what would be refused elsewhere is noted.
+    /// Whether the server was started for this run, so that nothing on it can be damaged. All requests are then
+    /// allowed, and those that another server would deny are recorded.
     pub is_harmless: bool,
 }
 
 impl Access {
-    /// For a run whose profile the user wrote: strangers' generators need these grants, bundled ones none.
+    /// Access for a user-written profile: third-party generators need `grants`, built-in generators need none.
     pub fn by_user(grants: Vec<Grant>) -> Self {
         Self {
             policy: Policy {
@@ -41,7 +41,7 @@ impl Access {
         }
     }
 
-    /// For a benchmark and the loads that it starts.
+    /// Access for a benchmark and the loads that it starts.
     pub fn of_benchmark(grants: Vec<Grant>, run: &RunId, is_bundled: bool) -> Self {
         let own = Own {
             stranger_run: (!is_bundled).then(|| run.as_str().to_owned()),
@@ -53,7 +53,7 @@ impl Access {
                 own: Some(own),
                 closed_namespace: None,
             },
-            // The user's configuration says what a bundled benchmark sends through bundled generators.
+            // The user's configuration determines what a built-in benchmark sends through built-in generators.
             trusts_bundled: is_bundled,
             is_harmless: false,
         }
@@ -66,7 +66,7 @@ pub struct LoadRequest<'a> {
     pub method: &'a str,
     /// Path and query.
     pub path: &'a str,
-    /// Header `content-type`; empty without one.
+    /// The `content-type` header; empty if absent.
     pub content_type: &'a str,
     pub body: &'a [u8],
 }
@@ -75,11 +75,11 @@ pub struct LoadRequest<'a> {
 pub struct Gate {
     policy: RwLock<Policy>,
     trusts_bundled: bool,
-    /// Only for a harmless server: nothing is refused there, and missing grants are noted here.
+    /// Set only for a simulator, where missing grants are recorded instead of denying the request.
     noted: Option<Mutex<MissingGrants>>,
 }
 
-/// What would have been refused on a server that can be harmed.
+/// Requests that were allowed on a simulator but would be denied on a real cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MissingGrants {
     pub grants: BTreeSet<Grant>,
@@ -107,7 +107,7 @@ impl Gate {
         self.trusts_bundled
     }
 
-    /// What is allowed at this moment, for a process that does a part of the run.
+    /// Returns a snapshot of the current access, for another process that executes part of the run.
     pub fn access(&self) -> Access {
         Access {
             policy: self.policy.read().clone(),
@@ -116,19 +116,20 @@ impl Gate {
         }
     }
 
-    /// Empty unless the server is harmless: elsewhere such requests are refused.
+    /// Returns the recorded missing grants. Always empty unless the target is a simulator: otherwise such requests are
+    /// denied.
     pub fn noted(&self) -> MissingGrants {
         self.noted
             .as_ref()
             .map_or_else(MissingGrants::default, |noted| noted.lock().clone())
     }
 
-    /// True if the run may create namespaces with any labels. Asking notes no missing grant.
+    /// Returns whether the run may create namespaces with arbitrary labels. Does not record a missing grant.
     pub(crate) fn allows_any_labels(&self) -> bool {
         self.noted.is_some() || decide(&self.policy.read(), &ANY_LABELS).is_ok()
     }
 
-    /// True if the grants let a load send requests in the names of other users.
+    /// Checks that the grants allow a load to impersonate other users.
     pub fn check_impersonation(&self) -> Result<(), Refused> {
         self.decide(&IMPERSONATE).map_err(|denied| Refused {
             request: "requests in the names of other users".to_owned(),
@@ -150,7 +151,7 @@ impl Gate {
         Ok(())
     }
 
-    /// Decides about a benchmark's read of a path with its query.
+    /// Authorises a benchmark's GET request for a path, including its query.
     pub(crate) fn decide_path(&self, path: &str) -> Result<(), ApiFailure> {
         match Asked::of("GET", path) {
             Asked::Resource(request) => Ok(self.decide(&request)?),
@@ -165,7 +166,7 @@ impl Gate {
         }
     }
 
-    /// Refuses a request that the grants of its load do not cover.
+    /// Denies a load request that the grants do not cover.
     pub fn check(&self, sent: &LoadRequest<'_>) -> Result<(), Refused> {
         let refused = |why: String| Refused {
             request: format!("{} {}", sent.method, sent.path),
@@ -194,7 +195,7 @@ impl Gate {
         };
         let mut needed = vec![request];
         needed.extend(is_apply.then_some(create));
-        // A namespace loses its Pod Security level with its labels.
+        // Changing a namespace's labels can remove its Pod Security level.
         let is_change = matches!(request.verb, Verb::Update | Verb::Patch);
         needed.extend((is_change && is_namespaces(&request)).then_some(ANY_LABELS));
         for request in &needed {
@@ -207,10 +208,11 @@ impl Gate {
         self.check_change(&request, sent).map_err(refused)
     }
 
-    /// Refuses a change that its grants cover, but that reaches further than they say.
+    /// Denies a write that the grants cover but whose effects go beyond them.
     ///
-    /// A load's changes are not tried with a dry run, and what it creates gets no label. So a load of a benchmark
-    /// writes only in namespaces of the run, and no load changes metadata by which objects are deleted or pods let in.
+    /// The writes of a load are not validated with a dry run, and the objects that it creates get no run label.
+    /// Therefore a benchmark's load may write only in the run's namespaces, and no load may change metadata that
+    /// controls deletion or pod admission.
     fn check_change(&self, request: &Request<'_>, sent: &LoadRequest<'_>) -> Result<(), String> {
         let refused = |why: &str| Err(why.to_owned());
         let policy = self.policy.read();
@@ -220,7 +222,7 @@ impl Gate {
             .as_ref()
             .is_some_and(|own| own.namespaces.contains(place))
         {
-            // The answer to a deletion shows the secrets that were deleted.
+            // The response to a DELETE contains the deleted secrets.
             let reveals = is_secrets(request) && request.verb != Verb::Create;
             return if reveals && !policy.grants.iter().any(|grant| grant.covers(request)) {
                 refused("a load may only create secrets; delete them with `delete`")
@@ -252,7 +254,7 @@ impl Gate {
         }
     }
 
-    /// True if the run created the namespace and has not deleted it.
+    /// Returns whether the run created the namespace and has not deleted it.
     pub(crate) fn owns(&self, namespace: &str) -> bool {
         let policy = self.policy.read();
         let mut own = policy.own.iter();
@@ -265,7 +267,7 @@ impl Gate {
         own.namespaces.insert(namespace.to_owned());
     }
 
-    /// Returns whether the namespace was the run's.
+    /// Returns whether the run owned the namespace.
     pub(crate) fn disown(&self, namespace: &str) -> bool {
         let mut policy = self.policy.write();
         let own = policy.own.as_mut();
@@ -273,7 +275,8 @@ impl Gate {
     }
 }
 
-/// `SubjectAccessReview`, `TokenReview` and the like are questions: they are sent as creations, and nothing is stored.
+/// Returns whether the request is a `SubjectAccessReview`, `TokenReview` or similar. Reviews use the verb `create` but
+/// store nothing.
 fn is_review(request: &Request<'_>) -> bool {
     matches!(
         request.group,

@@ -1,4 +1,4 @@
-//! What users allow plugins to do to the cluster.
+//! Grants: the operations on the cluster that the user allows plugins to perform.
 //!
 //! A grant is written `VERBS:RESOURCE[.GROUP][@NAMESPACE]`:
 //!
@@ -7,18 +7,18 @@
 //! | `list,watch:nodes` | two verbs on nodes, a resource of the core group |
 //! | `*:pods@kube-system` | every verb on pods in one namespace |
 //! | `create,delete:customresourcedefinitions.apiextensions.k8s.io` | a resource of a named group |
-//! | `update:virtualmachines/start.subresources.kubevirt.io` | a subresource, and only that |
+//! | `update:virtualmachines/start.subresources.kubevirt.io` | one subresource, but not its parent resource |
 //! | `get:pods/*` | `pods/status` and `pods/scale`, but not pods |
 //! | `get:*` | every resource of the core group, no subresource |
 //! | `get:*.*` | every resource of every group, no subresource |
-//! | `impersonate:users` | requests of a load in the names of other users and groups |
+//! | `impersonate:users` | load requests that impersonate other users and groups |
 //!
-//! Verbs are Kubernetes' own. Without `@` a grant holds in every namespace and for what has none.
-//! A server-side apply is a `patch`, and a `create` where it creates.
+//! The verbs are those of Kubernetes RBAC. Without `@`, a grant applies to all namespaces and to cluster-scoped
+//! resources. A server-side apply needs `patch`, and also `create` if it creates the object.
 //!
-//! No `*` covers what leads to credentials, into containers or to more rights: `secrets`, the group
-//! `rbac.authorization.k8s.io`, the verb `impersonate`, and subresources other than `status` and `scale`. A grant has to
-//! name them.
+//! Wildcards never cover access to credentials or containers, or privilege escalation: `secrets`, the group
+//! `rbac.authorization.k8s.io`, the verb `impersonate`, and subresources other than `status` and `scale` must be named
+//! explicitly.
 
 mod http;
 mod text;
@@ -73,7 +73,7 @@ impl Verb {
     }
 }
 
-/// A permission beyond the default, written as in the table at the top of this file.
+/// A permission in addition to the defaults. See the module documentation for the syntax.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Grant {
@@ -85,9 +85,10 @@ pub struct Grant {
     resource: String,
     /// Empty = the resource itself, `*` = every subresource.
     subresource: String,
-    /// `None` = everywhere.
+    /// `None` = all namespaces.
     namespace: Option<String>,
-    /// Empty = all objects. The text of a grant cannot name objects; code that knows the requests beforehand can.
+    /// Empty = all objects. The grant syntax cannot name objects; only code that knows the requests in advance sets
+    /// this.
     names: BTreeSet<String>,
 }
 
@@ -98,11 +99,11 @@ pub struct Request<'a> {
     pub group: &'a str,
     /// Plural, as in paths.
     pub resource: &'a str,
-    /// Empty without one.
+    /// Empty if the request is for the resource itself.
     pub subresource: &'a str,
-    /// `None` (or empty) for objects without a namespace, and for all namespaces at once.
+    /// `None` (or empty) for cluster-scoped objects and for requests across all namespaces.
     pub namespace: Option<&'a str>,
-    /// `None` (or empty) if the request is not about one object.
+    /// `None` (or empty) for a request on a collection.
     pub name: Option<&'a str>,
 }
 
@@ -110,8 +111,8 @@ pub struct Request<'a> {
 const ORDINARY: &[&str] = &["status", "scale"];
 pub(super) const RBAC: &str = "rbac.authorization.k8s.io";
 
-/// Joins grants that differ only in their verbs. A resource with more than `most_namespaces` of them gets one grant for
-/// every namespace, which allows more.
+/// Merges grants that differ only in their verbs. If a resource is granted in more than `max_namespaces` namespaces,
+/// the result is one broader grant for all namespaces.
 pub fn joined<'a>(
     grants: impl IntoIterator<Item = &'a Grant>,
     most_namespaces: usize,
@@ -159,7 +160,7 @@ pub(crate) fn is_secrets(request: &Request<'_>) -> bool {
     request.group.is_empty() && request.resource == "secrets"
 }
 
-/// The namespace that a request is about. A Namespace is in itself, as in RBAC.
+/// Returns the namespace that a request applies to. As in RBAC, a Namespace object counts as being in itself.
 pub(super) fn place<'a>(request: &Request<'a>) -> Option<&'a str> {
     if is_namespaces(request) {
         request.name.filter(|name| is_namespace(name))
@@ -169,7 +170,7 @@ pub(super) fn place<'a>(request: &Request<'a>) -> Option<&'a str> {
 }
 
 impl Grant {
-    /// Allows the request for any object.
+    /// Creates a grant that allows the request for any object name.
     pub(super) fn of_request(request: &Request<'_>, namespace: Option<&str>) -> Self {
         Self {
             names: BTreeSet::new(),
@@ -181,15 +182,15 @@ impl Grant {
         }
     }
 
-    /// `None` = everywhere.
+    /// `None` = all namespaces.
     pub fn namespace(&self) -> Option<&str> {
         self.namespace.as_deref()
     }
 
-    /// Everything that the grant allows, as single requests.
+    /// Expands the grant into the individual requests that it allows.
     pub fn requests(&self) -> impl Iterator<Item = Request<'_>> {
         let namespace = self.namespace.as_deref();
-        // A Namespace is in itself, as in RBAC.
+        // As in RBAC, a Namespace object counts as being in itself.
         let name = namespace.filter(|_| self.group.is_empty() && self.resource == "namespaces");
         let mut names: Vec<Option<&str>> = self.names.iter().map(|name| Some(&**name)).collect();
         if names.is_empty() {
@@ -207,40 +208,41 @@ impl Grant {
             })
     }
 
-    /// A grant for every verb does not cover `impersonate`, which has to be named.
+    /// Expands the verb wildcard, which does not include `impersonate`.
     fn every_verb(&self) -> impl Iterator<Item = Verb> {
         let every = self.verbs.is_empty().then_some(Verb::ALL);
         let named = self.verbs.iter().copied();
         every.into_iter().flatten().chain(named)
     }
 
-    /// Limits the grant to objects of these names.
+    /// Restricts the grant to objects with these names.
     #[must_use]
     pub fn of_objects(mut self, names: impl IntoIterator<Item = String>) -> Self {
         self.names = names.into_iter().collect();
         self
     }
 
-    /// The resource, if the grant is for all its subresources at once.
+    /// Returns the resource if the subresource is a wildcard.
     pub fn every_subresource_of(&self) -> Option<&str> {
         (self.subresource == "*").then_some(&self.resource)
     }
 
-    /// The grant as a rule of a Role or ClusterRole. `None` for what RBAC cannot say: there `*` as a resource also
-    /// covers every subresource (`exec`, `proxy`, `token`), which was not granted, and `pods/*` covers nothing at all.
+    /// Converts the grant to a rule of a Role or ClusterRole. Returns `None` if RBAC cannot express the grant: in RBAC
+    /// the resource `*` also covers every subresource (`exec`, `proxy`, `token`), which was not granted, and `pods/*`
+    /// matches nothing.
     pub fn rule(&self) -> Option<serde_json::Value> {
         if self.resource == "*" || self.subresource == "*" {
             return None;
         }
         let resources = match self.subresource.as_str() {
-            // RBAC has a resource for each kind of name.
+            // RBAC has a separate resource for each kind of subject.
             "" if self.verbs.contains(&Verb::Impersonate) => ["users", "groups", "serviceaccounts"]
                 .map(str::to_owned)
                 .to_vec(),
             "" => vec![self.resource.clone()],
             subresource => vec![format!("{}/{subresource}", self.resource)],
         };
-        // RBAC's `*` covers more verbs than ours, `impersonate` among them.
+        // RBAC's `*` covers more verbs than a grant's `*`, including `impersonate`.
         let verbs: Vec<&str> = self.every_verb().map(Verb::as_str).collect();
         let mut rule = serde_json::json!({
             "apiGroups": [self.group], "resources": resources, "verbs": verbs,
@@ -260,7 +262,7 @@ impl Grant {
         (self.verbs.is_empty() && !is_impersonation || self.verbs.contains(&request.verb))
             && fits(&self.group, request.group, request.group == RBAC)
             && fits(&self.resource, request.resource, is_secrets(request) || is_impersonation)
-            // A grant for a resource is none for its subresources, nor the other way round.
+            // A grant for a resource does not cover its subresources, and vice versa.
             && self.subresource.is_empty() == subresource.is_empty()
             && fits(&self.subresource, subresource, !ORDINARY.contains(&subresource))
             && (self.names.is_empty() || request.name.is_some_and(|name| self.names.contains(name)))

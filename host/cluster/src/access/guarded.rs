@@ -1,10 +1,10 @@
-//! Metadata by which others act: the host deletes objects by its labels, the server deletes objects with their owners,
-//! and Pod Security labels let pods reach the nodes.
+//! Detects writes to protected metadata: the host deletes objects by its labels, the garbage collector deletes objects
+//! by their owner references, and Pod Security labels can give pods access to the nodes.
 
 use serde_json::Value;
 
-/// Every change that names such metadata has one of these in it. Domains have no slash behind them, since JSON may
-/// escape it.
+/// Every body that names protected metadata contains one of these strings. The domains have no trailing slash, because
+/// JSON may escape it.
 const WORDS: [&str; 4] = [
     "kperf-host.io",
     "kperf.io",
@@ -12,8 +12,8 @@ const WORDS: [&str; 4] = [
     "pod-security.kubernetes.io",
 ];
 
-/// What in a change (a whole object or a patch, as JSON) may touch such metadata. `None` if nothing does; a namespace
-/// may still lose its labels.
+/// Describes the part of a body (an object or a patch, as JSON) that may touch protected metadata, or returns `None` if
+/// there is none. Does not detect that a namespace loses its labels.
 pub(crate) fn found_in(change: &[u8]) -> Option<&'static str> {
     let Ok(text) = std::str::from_utf8(change) else {
         return Some("bytes that are no text");
@@ -21,7 +21,7 @@ pub(crate) fn found_in(change: &[u8]) -> Option<&'static str> {
     if let Some(word) = WORDS.into_iter().find(|word| text.contains(word)) {
         return Some(word);
     }
-    // Programs do not escape letters, unless to hide a word.
+    // Encoders do not escape ASCII letters, so an escaped letter may be hiding a marker.
     if (2..8).any(|digit| text.contains(&format!("\\u00{digit}"))) {
         return Some("escaped letters");
     }
@@ -34,7 +34,7 @@ pub(crate) fn found_in(change: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// [`found_in`] for a new object, which may also come as Kubernetes' protobuf. That has texts unchanged.
+/// Like [`find_in_json`], for a new object, which may also be Kubernetes protobuf. Protobuf stores strings verbatim.
 pub(crate) fn found_in_new(content_type: &str, object: &[u8]) -> Option<&'static str> {
     if !content_type.contains("protobuf") {
         return found_in(object).filter(|_| !object.is_empty());
@@ -47,7 +47,7 @@ pub(crate) fn found_in_new(content_type: &str, object: &[u8]) -> Option<&'static
     WORDS.into_iter().find(holds)
 }
 
-/// A step that copies a value into `metadata` need not name any of the words.
+/// A JSON Patch `copy` or `move` into `metadata` can change protected metadata without containing a marker.
 fn copies_to_metadata(step: &Value) -> bool {
     let to = step["path"].as_str().unwrap_or_default();
     matches!(step["op"].as_str(), Some("copy" | "move"))

@@ -1,10 +1,12 @@
-//! What the plugins of a run may do to the cluster: one pure decision, [`decide`].
+//! The access policy for the plugins of a run, evaluated by the pure function [`authorize`].
 //!
-//! Without any grant a benchmark may create namespaces, get and delete those that the run created, and do in these
-//! whatever has no effect outside of them: it may not read or change `secrets` (but create and delete them), not touch
-//! `rbac.authorization.k8s.io`, and not use `exec`, `attach`, `portforward`, `proxy`, `token` and the like of anything. A
-//! stranger's benchmark is kept to namespaces with the run's id in their names, and in them to kinds of Kubernetes
-//! itself: the controllers of other kinds may act anywhere. Everything else is refused.
+//! Without any grant, a benchmark may create namespaces, and get and delete the namespaces that the run created. Inside
+//! these it may do anything that has no effect outside of them. It may create and delete `secrets` but not read or
+//! modify them. It may not access `rbac.authorization.k8s.io`, or subresources such as `exec`, `attach`, `portforward`,
+//! `proxy` and `token`.
+//!
+//! An untrusted benchmark is further restricted to namespaces whose names contain the run ID, and to built-in
+//! Kubernetes kinds, because the controllers of other kinds may act anywhere. All other requests are denied.
 
 use std::{collections::BTreeSet, fmt};
 
@@ -16,10 +18,10 @@ use crate::api::{ApiFailure, Code, is_namespace, is_word};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Policy {
     pub grants: Vec<Grant>,
-    /// What a benchmark may do without grants. `None` for a load by itself: what it creates is not deleted, so only
-    /// grants count.
+    /// The basis for a benchmark's default permissions. `None` for a standalone load: its objects are not cleaned up,
+    /// so only grants apply.
     pub own: Option<Own>,
-    /// Namespace in which the runners of a group keep their reports and the signal to start: no grant reaches into it.
+    /// The namespace in which a runner group stores its reports and its start signal. No grant gives access to it.
     pub closed_namespace: Option<String>,
 }
 
@@ -35,11 +37,12 @@ impl Policy {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Own {
-    /// Namespaces that the run created and has not deleted. In them it may do whatever has no effect outside of them.
+    /// Namespaces that the run created and has not deleted. Inside them the run may do anything that has no effect
+    /// outside.
     pub namespaces: BTreeSet<String>,
-    /// The run's id if the benchmark is a stranger's, which may create only namespaces with that id in their names.
-    /// `None` for a bundled benchmark, which does what the user's configuration says.
-    // Its name in the plans of runner groups.
+    /// The run ID if the benchmark is untrusted; such a benchmark may only create namespaces whose names contain this
+    /// ID. `None` for a built-in benchmark, which follows the user's configuration.
+    // The field name used in serialised runner group plans.
     #[serde(rename = "stranger")]
     pub stranger_run: Option<String>,
 }
@@ -47,9 +50,9 @@ pub struct Own {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Denied {
     request: String,
-    /// Why no grant can allow the request; empty if one can.
+    /// The reason why no grant can allow the request; empty if a grant can.
     never: &'static str,
-    /// The namespace is named after the run, so that a grant for later runs cannot name it.
+    /// Whether the namespace name contains the run ID, so that a grant for later runs cannot name it.
     is_of_run: bool,
     /// The grant that would have allowed the request.
     pub missing: Option<Box<Grant>>,
@@ -77,7 +80,7 @@ impl From<Denied> for ApiFailure {
     }
 }
 
-/// Subresources that lead out of a namespace, into a container, or to credentials, whatever they belong to.
+/// Subresources of any resource that give access beyond the namespace, to a container, or to credentials.
 const LEADING_OUT: &[&str] = &[
     "exec",
     "attach",
@@ -89,7 +92,7 @@ const LEADING_OUT: &[&str] = &[
     "usbredir",
     "vsock",
 ];
-/// Groups whose objects have no effect outside of their namespace, but for that of their pods.
+/// API groups whose objects have no effect outside their namespace, except through their pods.
 const STAYING: &[&str] = &[
     "",
     "apps",
@@ -100,8 +103,8 @@ const STAYING: &[&str] = &[
     "events.k8s.io",
     "policy",
 ];
-/// To create a namespace with any labels, some of which let its pods reach the nodes. Only grants know this
-/// subresource.
+/// The permission to create a namespace with arbitrary labels, some of which give its pods access to the nodes. This
+/// subresource exists only in grants, not in Kubernetes.
 pub(crate) const ANY_LABELS: Request<'static> = Request {
     verb: Verb::Create,
     group: "",
@@ -110,7 +113,7 @@ pub(crate) const ANY_LABELS: Request<'static> = Request {
     namespace: None,
     name: None,
 };
-/// [`ANY_LABELS`] as the text of a grant.
+/// [`PRIVILEGED_NAMESPACE`] in grant syntax.
 pub(crate) const ANY_LABELS_GRANT: &str = "create:namespaces/privileged";
 pub(crate) const IMPERSONATE: Request<'static> = Request {
     verb: Verb::Impersonate,
@@ -123,7 +126,7 @@ pub(crate) const IMPERSONATE: Request<'static> = Request {
 
 pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
     let mut request = *request;
-    // `pods/exec` given as a resource is still the subresource.
+    // Treat a resource such as `pods/exec` as a resource and a subresource.
     if request.subresource.is_empty()
         && let Some((resource, subresource)) = request.resource.split_once('/')
     {
@@ -166,7 +169,7 @@ pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
     })
 }
 
-/// The server compares names byte by byte, so no other spelling means the same resource or namespace.
+/// The server compares names byte by byte, so no other spelling refers to the same resource or namespace.
 fn is_well_formed(request: &Request<'_>) -> bool {
     is_word(request.resource)
         && (request.subresource.is_empty() || is_word(request.subresource))
@@ -184,7 +187,7 @@ impl Own {
             let is = |fits: &dyn Fn(&str) -> bool| request.name.is_some_and(fits);
             return request.subresource.is_empty()
                 && match request.verb {
-                    // A name that is free now may later be that of another user's namespace, or of the host's.
+                    // An unused name may later be needed for a namespace of another user or of the host.
                     Verb::Create => stranger_run.is_none_or(|run| is(&|name| name.contains(run))),
                     Verb::Get | Verb::Delete => is(&|name| self.namespaces.contains(name)),
                     _ => false,

@@ -1,4 +1,4 @@
-//! Rights that the user of a command needs, asked for beforehand, so that all missing ones are named at once.
+//! Checks the RBAC permissions that a command needs in advance, so that all missing permissions are reported together.
 
 use serde_json::{Value, json};
 
@@ -12,13 +12,13 @@ pub struct Right {
     pub verbs: &'static [&'static str],
     /// Empty for the core group.
     pub group: &'static str,
-    /// Plural.
+    /// The plural resource name.
     pub resource: &'static str,
     pub namespaced: bool,
 }
 
 impl Right {
-    /// Takes its fields by position, so that a list of rights reads as a table.
+    /// Takes the fields by position, so that a list of permissions reads as a table.
     pub const fn new(
         verbs: &'static [&'static str],
         group: &'static str,
@@ -43,7 +43,7 @@ impl Right {
     }
 }
 
-/// The rights as grants of a session.
+/// Converts the permissions to grants for a session.
 pub fn grants(rights: &[Right], namespace: &str) -> Result<Vec<Grant>, GrantError> {
     rights
         .iter()
@@ -57,8 +57,8 @@ pub fn grants(rights: &[Right], namespace: &str) -> Result<Vec<Grant>, GrantErro
         .collect()
 }
 
-/// Asks the API server about every right, and returns the missing ones as texts for people. Empty if the server does
-/// not know the question.
+/// Checks each permission with the API server, and returns descriptions of the missing permissions. The result is empty
+/// if the server does not support access reviews.
 pub async fn missing(
     cluster: &Cluster,
     rights: &[Right],
@@ -90,8 +90,8 @@ pub async fn missing(
     Ok(missing)
 }
 
-/// True if a SelfSubjectAccessReview allows these `resourceAttributes`. Fails with `not-found` if the server serves no
-/// reviews.
+/// Returns whether a SelfSubjectAccessReview allows these `resourceAttributes`. Fails with `not-found` if the server
+/// does not support access reviews.
 pub(crate) async fn review(cluster: &Cluster, attributes: Value) -> Result<bool, ApiFailure> {
     let reviews = Resource {
         group: "authorization.k8s.io".to_owned(),

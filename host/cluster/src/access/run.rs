@@ -1,4 +1,4 @@
-//! The label that ties objects to a run.
+//! The run ID, and the labels that tie objects to a run.
 
 use std::{fmt, str::FromStr};
 
@@ -6,14 +6,14 @@ use serde_json::{Map, Value};
 
 use crate::api::{ApiFailure, Code, is_label_value};
 
-/// Label of everything a run creates; its value is the run's id.
+/// The label on every object that a run creates. Its value is the run ID.
 pub const RUN_LABEL: &str = "kperf-host.io/run";
 
-/// Label of a runner group's Job and pods if another run started the group for its load: that run's id. The group has
-/// an id of its own, by which it is deleted.
+/// The label on a runner group's Job and pods if another run started the group to generate its load. Its value is the
+/// ID of that outer run. The group also has its own run ID, which is used to delete it.
 pub const OUTER_RUN_LABEL: &str = "kperf-host.io/outer-run";
 
-/// A valid, non-empty label value, so that a selector made of it selects this run and nothing else.
+/// A valid, non-empty label value, so that a selector built from it matches exactly this run.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RunId(String);
 
@@ -42,7 +42,7 @@ impl fmt::Display for RunId {
 }
 
 impl RunId {
-    /// Stands for the id where there is no run.
+    /// A placeholder ID for work outside a run.
     pub(crate) fn none() -> Self {
         Self("none".to_owned())
     }
@@ -51,17 +51,17 @@ impl RunId {
         &self.0
     }
 
-    /// Selects what the run created.
+    /// Returns the label selector for the objects that the run created.
     pub fn selector(&self) -> String {
         format!("{RUN_LABEL}={}", self.0)
     }
 
-    /// True if an object's `metadata` carries the run's label.
+    /// Returns whether an object's `metadata` has this run's label.
     pub(crate) fn owns(&self, metadata: &Value) -> bool {
         metadata["labels"][RUN_LABEL] == self.0.as_str()
     }
 
-    /// Adds the run's label to an object; its other labels stay.
+    /// Adds the run label to an object, preserving its other labels.
     pub(crate) fn label(&self, object: &mut Value) {
         if let Some(labels) = labels_mut(object) {
             labels.insert(RUN_LABEL.to_owned(), self.0.clone().into());
@@ -73,7 +73,7 @@ fn labels_mut(object: &mut Value) -> Option<&mut Map<String, Value>> {
     child_of(child_of(object.as_object_mut()?, "metadata")?, "labels")
 }
 
-/// The map under a key, made if there is none.
+/// Returns the map under `key`, inserting an empty map if there is none.
 fn child_of<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Map<String, Value>> {
     let value = map.entry(key).or_insert(Value::Null);
     if value.is_null() {
@@ -82,8 +82,8 @@ fn child_of<'a>(map: &'a mut Map<String, Value>, key: &str) -> Option<&'a mut Ma
     value.as_object_mut()
 }
 
-/// Refuses a namespace that a run created as a place for accounts and runners of the host: the run's plugin may do
-/// anything in it.
+/// Rejects a namespace that a run created as the location of the host's service accounts and runners, because that
+/// run's plugin has full access to it.
 pub fn check_no_run_owns(namespace: &Value) -> Result<(), ApiFailure> {
     let metadata = &namespace["metadata"];
     let Some(run) = metadata["labels"][RUN_LABEL].as_str() else {
@@ -100,10 +100,10 @@ pub fn check_no_run_owns(namespace: &Value) -> Result<(), ApiFailure> {
     ))
 }
 
-/// Domains of the host's labels; node pools have kperf's.
+/// The domains of the host's labels. Node pools use kperf's domain.
 const HOST_DOMAINS: [&str; 2] = ["kperf-host.io", "kperf.io"];
 
-/// True for a label by which the host finds objects that it may delete.
+/// Returns whether the host uses this label to find objects that it may delete.
 fn is_host_label(key: &str) -> bool {
     let domain = key.split_once('/').map_or("", |(domain, _)| domain);
     HOST_DOMAINS.iter().any(|own| {
@@ -121,7 +121,7 @@ fn host_labels(object: &Value) -> Map<String, Value> {
         .collect()
 }
 
-/// A label of the host that was added, removed or changed.
+/// Returns the key of a host label that was added, removed or changed.
 pub(crate) fn changed_host_label(before: &Value, after: &Value) -> Option<String> {
     let (before, after) = (host_labels(before), host_labels(after));
     let mut keys = before.keys().chain(after.keys());
@@ -129,7 +129,7 @@ pub(crate) fn changed_host_label(before: &Value, after: &Value) -> Option<String
         .cloned()
 }
 
-/// Gives an object that is to be sent the host's labels of the stored one, and no others of the host.
+/// Replaces the host labels of an outgoing object with those of the stored object.
 pub(crate) fn carry_host_labels(stored: &Value, object: &mut Value) {
     let kept = host_labels(stored);
     if kept.is_empty() && host_labels(object).is_empty() {

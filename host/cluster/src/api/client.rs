@@ -1,4 +1,4 @@
-//! kube's client, over connections of our own.
+//! Builds a kube client on top of our own connector.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,23 +16,23 @@ use tower::{BoxError, Layer as _};
 
 use crate::target::{dial::Dial, tls};
 
-/// Longest wait for a connection, as in kube's own client.
+/// The same as in kube's default client.
 const CONNECT: Duration = Duration::from_secs(30);
-/// Pause while credentials are being renewed.
+/// How often to poll while credentials are being refreshed.
 const LOOK: Duration = Duration::from_millis(20);
 
 /// How requests share connections.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Connections {
-    /// One for each request in flight, without a bound.
+    /// One connection per request in flight, without a limit.
     Many,
-    /// One, with HTTP/2 if the server has it. After so long a silence the server is pinged; without an answer within half
-    /// that time the connection is lost.
+    /// A single connection, using HTTP/2 if the server supports it. After this idle time the client sends a ping, and
+    /// it closes the connection if the ping is not acknowledged within half that time.
     Pinged(Duration),
 }
 
-/// A client whose connections send at once. kube's own leave Nagle's algorithm on, so that the last part of a larger
-/// object waits up to 40 ms for the acknowledgement of the first.
+/// Builds a client whose connections set `TCP_NODELAY`. kube's default connector leaves Nagle's algorithm enabled,
+/// which delays the last part of a large object by up to 40 ms until the first part is acknowledged.
 pub(crate) fn connect(target: &Target, connections: Connections) -> Result<kube::Client, BoxError> {
     tls::use_ring();
     let dial = Dial::through(target.proxy.clone(), CONNECT);
@@ -64,8 +64,8 @@ pub(crate) fn connect(target: &Target, connections: Connections) -> Result<kube:
     Ok(kube::Client::new(service, "default"))
 }
 
-/// Sends a request with the present credentials. After a 401, with which the server has done nothing, they are renewed
-/// and the request is sent once more.
+/// Sends a request with the current credentials. After a 401, which means that the server has not executed the request,
+/// refreshes the credentials and resends the request once.
 async fn send_as<C>(
     credentials: &dyn HeaderProvider,
     http: &HttpClient<C, Body>,

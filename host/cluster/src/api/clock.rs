@@ -1,4 +1,4 @@
-//! How far the clock of this machine is from the server's.
+//! Measures the clock skew between this machine and the API server.
 
 use std::time::{Duration, SystemTime};
 
@@ -8,9 +8,9 @@ use jiff::{Timestamp, fmt::rfc2822::DateTimeParser};
 use super::{ApiFailure, Cluster, Prepared, transport::MAX_BODY_BYTES};
 
 impl Cluster {
-    /// How far the clock of this machine is ahead of the server's, in milliseconds; negative when it is behind, `None`
-    /// when the server sends no date. A date has whole seconds, so the answer is exact to half a second and half the
-    /// time of the request. Behind a load balancer it is about one of several servers.
+    /// Returns how many milliseconds the local clock is ahead of the server's (negative if it is behind), or `None` if
+    /// the server sends no `Date` header. The header has a resolution of one second, so the result is accurate to 500
+    /// ms plus half the request duration. Behind a load balancer, the result applies to only one of the servers.
     pub async fn clock_ahead_ms(&self) -> Result<Option<i64>, ApiFailure> {
         let before = SystemTime::now();
         let request = Prepared::path("/version");
@@ -21,7 +21,7 @@ impl Cluster {
     }
 }
 
-/// Compares the middle of the exchange with the middle of the second that the server named.
+/// Compares the midpoint of the request with the midpoint of the second in the `Date` header.
 fn ahead_ms(before: SystemTime, after: SystemTime, date: &str) -> Option<i64> {
     let took = after.duration_since(before).unwrap_or_default();
     let here = Timestamp::try_from(before + took / 2).ok()?;

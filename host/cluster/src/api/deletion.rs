@@ -1,4 +1,4 @@
-//! How an object is deleted.
+//! Options for deleting objects.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -16,8 +16,8 @@ pub struct DeleteOptions {
 }
 
 impl DeleteOptions {
-    /// Reads `gracePeriodSeconds` and `propagationPolicy` from the API's `DeleteOptions`; an empty text has the
-    /// defaults. Other keys are refused, because they would have no effect.
+    /// Parses `gracePeriodSeconds` and `propagationPolicy` from the API's `DeleteOptions`. An empty string gives the
+    /// defaults. Other keys are rejected because they would have no effect.
     pub fn parse(text: &str) -> Result<Self, ApiFailure> {
         #[derive(Default, Deserialize)]
         #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -55,12 +55,13 @@ impl DeleteOptions {
     }
 }
 
-/// The order in which an object and its dependents are deleted. `Orphan` is left out: the dependents would stay for ever.
+/// The order in which an object and its dependents are deleted. `Orphan` is not supported, because the dependents would
+/// never be deleted.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Propagation {
-    /// The object goes at once, its dependents later.
+    /// Deletes the object immediately and its dependents afterwards.
     #[default]
     Background,
-    /// The object stays until its dependents are gone.
+    /// Deletes the object after its dependents.
     Foreground,
 }

@@ -1,4 +1,4 @@
-//! Which kinds the server serves, asked once and kept.
+//! API discovery, with a cache of the kinds that the server serves.
 
 use std::{collections::HashMap, fmt, sync::Arc};
 
@@ -12,12 +12,12 @@ use super::{
     transport::Transport,
 };
 
-/// Asks for all groups in one answer. Older servers ignore this, and answer with a list of groups.
+/// The `Accept` header for aggregated discovery. Older servers ignore it and respond with a list of groups.
 const AGGREGATED: &str = "application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList,application/json;g=apidiscovery.k8s.io;v=v2beta1;as=APIGroupDiscoveryList,application/json";
-/// Most other kinds that the message about a missing one names.
+/// Maximum number of alternatives listed in the error for an unknown kind.
 const MAX_SUGGESTIONS: usize = 8;
 
-/// Where objects of a kind live.
+/// An API resource, as reported by discovery.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Resource {
     /// Empty for the core group.
@@ -94,7 +94,7 @@ pub(crate) fn root(group: &str, version: &str) -> String {
     }
 }
 
-/// By group version, then kind.
+/// Resources by group version, then by kind.
 type Known = HashMap<String, HashMap<String, Arc<Resource>>>;
 
 #[derive(Debug, Default)]
@@ -103,7 +103,8 @@ pub(crate) struct Discovery {
 }
 
 impl Discovery {
-    /// The resource of a kind. An unknown kind is asked for again in each call, since CRDs come and go.
+    /// Resolves a kind to its resource. Unknown kinds are queried again on every call, because CRDs can be added and
+    /// removed.
     pub(crate) async fn kind(
         &self,
         transport: &Transport,
@@ -150,7 +151,7 @@ impl Discovery {
         self.known.write().insert(api_version.to_owned(), kinds);
     }
 
-    /// The error names what the server has instead.
+    /// Builds the error for an unknown kind, with suggestions from the kinds that the server serves.
     async fn missing(&self, transport: &Transport, api_version: &str, kind: &str) -> ApiFailure {
         let all = everything(transport).await.unwrap_or_default();
         let other_versions: Vec<String> = all
@@ -200,7 +201,7 @@ fn list<T: AsRef<str>>(names: &[T]) -> String {
     text
 }
 
-/// Group and version of an `apiVersion`, checked because they become parts of a path.
+/// Splits an `apiVersion` into group and version, and validates both because they become path segments.
 fn split(api_version: &str) -> Result<(&str, &str), ApiFailure> {
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let is_name = |text: &str| {
@@ -231,7 +232,7 @@ async fn one_version(
     Ok(of_resource_list(&list, group, version))
 }
 
-/// Every resource in the version the server prefers, one entry for each group and plural.
+/// Discovers all resources, each in its preferred version. Returns one entry per group and plural name.
 pub(crate) async fn everything(transport: &Transport) -> Result<Vec<Resource>, ApiFailure> {
     let mut all = Vec::new();
     for path in ["/api", "/apis"] {
@@ -248,7 +249,7 @@ pub(crate) async fn everything(transport: &Transport) -> Result<Vec<Resource>, A
     Ok(all)
 }
 
-/// Asks for each group by itself, for servers before 1.30.
+/// Queries each group separately, for servers older than 1.30.
 async fn walk(
     transport: &Transport,
     answer: &Value,
@@ -277,7 +278,7 @@ async fn walk(
     for (group, version) in versions {
         match one_version(transport, &group, &version).await {
             Ok(resources) => all.extend(resources),
-            // An aggregated API whose server is down answers 503; the other APIs are still worth knowing.
+            // An aggregated API whose server is down responds with 503. Continue with the other APIs.
             Err(failure) if failure.status != 0 => {
                 tracing::warn!(%group, %version, %failure, "left out of discovery");
             }

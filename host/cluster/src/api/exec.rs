@@ -1,6 +1,6 @@
-//! Runs a command in a container, by the protocol `v4.channel.k8s.io` over a WebSocket.
+//! Runs a command in a container, using the `v4.channel.k8s.io` protocol over a WebSocket.
 //!
-//! Commands get no input, so frames are only read. The first byte of a message says which stream it belongs to.
+//! Commands get no input, so the client only reads frames. The first byte of a message identifies its stream.
 
 use std::{io, time::Duration};
 
@@ -20,12 +20,12 @@ use super::{
 };
 
 const DEADLINE: Duration = Duration::from_secs(600);
-/// The key only shows that the server knows WebSockets, so any 16 bytes will do.
+/// The key only proves that the server supports WebSockets, so any 16 bytes work.
 const KEY: &str = "a3BlcmYtaG9zdC5leGVjLg==";
-/// The message of a failure quotes at most this much of the end of standard error.
+/// Maximum number of bytes from the end of stderr that an error message includes.
 const LAST_WORDS_BYTES: usize = 500;
 
-/// Opcodes of frames (RFC 6455).
+/// Frame opcodes (RFC 6455).
 const BINARY: u8 = 2;
 const CLOSE: u8 = 8;
 
@@ -37,11 +37,11 @@ pub struct Command {
     pub words: Vec<String>,
 }
 
-/// Standard input, output and error, and the `Status` with which the command ended.
+/// stdin, stdout, stderr, and the command's final `Status`.
 type Streams = [Vec<u8>; 4];
 
 impl Cluster {
-    /// The command's standard output. An exit code other than 0 is a failure.
+    /// Runs the command and returns its stdout. A non-zero exit code is an error.
     pub(crate) async fn exec(
         &self,
         pods: &Resource,
@@ -49,7 +49,7 @@ impl Cluster {
         most_bytes: usize,
     ) -> Result<Bytes, ApiFailure> {
         let path = Place::object(pods, &command.namespace, &command.pod, "exec")?.path;
-        // Messages leave out the words, which may hold a token.
+        // Error messages omit the arguments, which may contain a token.
         let what = format!("GET {path}");
         let query = form_urlencoded::Serializer::new(String::from("stdout=true&stderr=true"))
             .append_pair("container", &command.container)
@@ -89,14 +89,14 @@ impl Cluster {
     }
 }
 
-/// `None` if there are more bytes than `most`.
+/// Reads all streams. Returns `None` if their total size exceeds `max_bytes`.
 async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Option<Streams>> {
     let mut streams = Streams::default();
     let (mut left, mut stream) = (most as u64, 0);
     loop {
         let opcode = match socket.read_u8().await {
             Ok(first) => first & 0x0f,
-            // Kubelets may hang up without a frame that says so.
+            // A kubelet may close the connection without sending a close frame.
             Err(_) if !streams[3].is_empty() => CLOSE,
             Err(error) => return Err(error),
         };
@@ -119,7 +119,7 @@ async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Opt
                 stream = usize::from(*first);
                 data
             }
-            // The frame continues a message.
+            // A continuation frame.
             (0, _) => &payload,
             _ => continue,
         };
@@ -138,7 +138,7 @@ fn output([_, output, errors, status]: Streams, pod: &str) -> Result<Bytes, ApiF
         Some(cause) if cause["reason"] == "ExitCode" => {
             format!("exit code {}", cause["message"].as_str().unwrap_or("?"))
         }
-        // The message of the status may repeat the command.
+        // The status message may repeat the command line.
         _ => "no exit code".to_owned(),
     };
     let (_, last) = errors.split_at(errors.len().saturating_sub(LAST_WORDS_BYTES));

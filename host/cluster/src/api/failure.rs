@@ -1,40 +1,40 @@
-//! Why a call to the API server failed.
+//! Errors of API server calls.
 
 use std::{error::Error, fmt, io, time::Duration};
 
 use http::{HeaderMap, header::RETRY_AFTER};
 use serde_json::Value;
 
-/// Longest message kept, bytes: servers may send texts of any length.
+/// Messages are truncated to this length, because servers may send arbitrarily long ones.
 const MAX_MESSAGE_BYTES: usize = 1024;
-/// Longest text in an error class, bytes; as in the load engine.
+/// Maximum length of an error class, as in the load engine.
 const MAX_CLASS_BYTES: usize = 256;
 
-/// How admission reports that a controller has not yet created a service account or computed a quota's usage. The `Status`
-/// has no field for these causes. They only extend the retries that every 403 in a new namespace gets.
+/// Admission messages which mean that a controller has not yet created a service account or computed a quota's usage.
+/// The `Status` has no field for these causes. A match only extends the retries that every 403 in a new namespace gets.
 const WAITING_FOR_CONTROLLER: [&str; 2] = [
     "error looking up service account",
     "status unknown for quota",
 ];
 
-/// What kind of failure, as a stable slug.
+/// The kind of failure, with a stable slug.
 ///
 /// | slug | when | retried |
 /// | --- | --- | --- |
 /// | `denied` | the run's grants do not cover the call; nothing was sent | no |
-/// | `forbidden` | 403: the server's authorisation or an admission plugin refused | if transient |
+/// | `forbidden` | 403: the server's authorisation or an admission plugin denied the request | if transient |
 /// | `unauthorized` | 401: the credentials are not accepted | briefly, in benchmarks |
 /// | `not-found` | 404 for an object (or its namespace) | no |
 /// | `already-exists` | 409 with reason `AlreadyExists` | no |
 /// | `conflict` | 409 otherwise: a resource version or a field manager | if transient |
 /// | `invalid` | 400, 405, 406, 413, 415, 422, or a manifest or name that could not be sent | no |
-/// | `no-such-kind` | discovery knows no such kind: a typo, or a CRD that is not installed | no |
+/// | `no-such-kind` | discovery does not list the kind: a typo, or a CRD that is not installed | no |
 /// | `throttled` | 429 | yes |
-/// | `timeout` | 408, 504, or no answer within the client's deadline | if it may be repeated |
+/// | `timeout` | 408, 504, or no response within the client's timeout | if idempotent |
 /// | `too-large` | more objects or bytes than the call allows | no |
-/// | `unreachable` | no connection, or it broke | if nothing was sent, or it may be repeated |
+/// | `unreachable` | the connection failed or was lost | if nothing was sent, or if idempotent |
 /// | `interrupted` | the run is being stopped | no |
-/// | `failed` | any other answer | 5xx, if it may be repeated |
+/// | `failed` | any other response | 5xx, if idempotent |
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Code {
     Denied,
@@ -84,21 +84,21 @@ impl fmt::Display for Code {
 #[error("{message}")]
 pub struct ApiFailure {
     pub code: Code,
-    /// HTTP status, 0 without an answer.
+    /// The HTTP status, or 0 if there was no response.
     pub status: u16,
-    /// As the load engine counts errors: `http/409`, `connection/connection refused`, `unknown/…`.
+    /// The error class, as used by the load engine: `http/409`, `connection/connection refused`, `unknown/…`.
     pub class: String,
-    /// What happened and, where that is not plain, what to do.
+    /// Describes the failure and, if it is not obvious, how to fix it.
     pub message: String,
     pub retry_after: Option<Duration>,
-    /// True if the server may have acted on the request although there is no answer.
+    /// Whether the server may have executed the request despite the failure.
     pub may_have_happened: bool,
-    /// True for a 403 or 409 of admission that ends without the client's help.
+    /// Whether this is a 403 or 409 from admission that resolves without action by the client.
     pub is_transient: bool,
 }
 
 impl ApiFailure {
-    /// A failure that is not an answer of the server.
+    /// Creates a client-side failure, which has no HTTP status.
     pub(crate) fn own(code: Code, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -130,7 +130,7 @@ impl ApiFailure {
         }
     }
 
-    /// An answer that is not 2xx.
+    /// Creates a failure from a non-2xx response.
     pub(crate) fn answer(what: &str, status: u16, headers: &HeaderMap, body: &[u8]) -> Self {
         let value: Value = serde_json::from_slice(body).unwrap_or_default();
         let reason = value["reason"].as_str().unwrap_or_default();
@@ -148,7 +148,7 @@ impl ApiFailure {
         let said = match value["message"].as_str() {
             Some(message) if !message.is_empty() => message.to_owned(),
             _ => {
-                // The body is no Status: it comes from a proxy, or the path leads nowhere.
+                // The body is not a Status: it comes from a proxy, or the path does not exist.
                 let text = String::from_utf8_lossy(body);
                 let text = text.trim();
                 format!("{what}: HTTP {status}: {}", bounded(text.to_owned(), 200))
@@ -181,7 +181,7 @@ impl ApiFailure {
         }
     }
 
-    /// The connection could not be made, or it broke.
+    /// Creates a failure for a connection that could not be established or was lost.
     pub(crate) fn connection(what: &str, error: &(dyn Error + 'static)) -> Self {
         let cause = Cause::of(error);
         let text = cause
@@ -242,7 +242,7 @@ impl Cause {
     }
 }
 
-/// Classes as the load engine names them.
+/// Returns the load engine's error class for an I/O error.
 fn class_of(kind: io::ErrorKind) -> Option<&'static str> {
     use io::ErrorKind as K;
     Some(match kind {

@@ -1,13 +1,13 @@
-//! Reads objects that are JSON values. As in Go, a missing field counts as an empty one.
+//! Accessors for objects held as JSON values. As in Go, a missing field is treated as empty.
 
 use serde_json::Value;
 
-/// Empty if the value is no string.
+/// Returns an empty string if the value is not a string.
 pub fn text_of(value: &Value) -> String {
     value.as_str().unwrap_or_default().to_owned()
 }
 
-/// Empty if the value is no array.
+/// Returns an empty iterator if the value is not an array.
 pub fn items_of(value: &Value) -> std::slice::Iter<'_, Value> {
     value.as_array().map_or(&[][..], Vec::as_slice).iter()
 }
@@ -17,7 +17,7 @@ pub fn is_node_ready(node: &Value) -> bool {
         .any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
-/// `NAMESPACE/NAME`, or `NAME` for kinds without namespaces.
+/// Returns `NAMESPACE/NAME`, or `NAME` for cluster-scoped objects.
 pub fn full_name(namespace: &str, name: &str) -> String {
     match namespace {
         "" => name.to_owned(),

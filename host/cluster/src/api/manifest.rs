@@ -1,4 +1,4 @@
-//! Objects that are to be sent, as JSON.
+//! Parsing and validation of JSON manifests.
 
 use std::fmt;
 
@@ -11,9 +11,9 @@ pub struct Manifest {
     pub value: Value,
     pub api_version: String,
     pub kind: String,
-    /// `metadata.namespace`; empty without one.
+    /// `metadata.namespace`; empty if absent.
     pub namespace: String,
-    /// `metadata.name`; empty if the server is to generate one.
+    /// `metadata.name`; empty if the server generates the name.
     pub name: String,
 }
 

@@ -1,16 +1,16 @@
-//! Lists, page by page.
+//! Paginated list requests.
 
 use bytes::Bytes;
 use serde_json::Value;
 
 use super::{ApiFailure, Cluster, Code, Prepared, Resource, Scope, json::text_of, transport};
 
-/// Objects in one page.
+/// Number of objects per page.
 const PAGE: u32 = 500;
-/// Most times that a list begins again.
+/// How often a list may restart after its continue token has expired.
 const RESTARTS: u32 = 3;
 
-/// One list. The caller sends its requests, with retries and limits of its own.
+/// The state of one paginated list. The caller sends the requests and applies its own retries and limits.
 #[derive(Debug)]
 pub(crate) struct Pages {
     first: Prepared,
@@ -31,19 +31,19 @@ impl Pages {
         Prepared::list(resource, scope, PAGE).map(Self::new)
     }
 
-    /// Objects with `metadata` alone: the rest does not cross the wire.
+    /// Lists only `metadata`; the server does not send the rest of each object.
     pub(crate) fn of_metadata(resource: &Resource, scope: &Scope) -> Result<Self, ApiFailure> {
         let first = Prepared::list(resource, scope, PAGE)?.metadata_only();
         Ok(Self::new(first))
     }
 
-    /// Asks for the next page; `None` after the last.
+    /// Returns the request for the next page, or `None` after the last page.
     pub(crate) fn request(&self) -> Option<&Prepared> {
         self.next.as_ref()
     }
 
-    /// Objects in the answer to [`Self::request`]. `None` if the list took so long that the server has forgotten its
-    /// revision: it then begins again, and has the same objects once more.
+    /// Returns the objects in the response to [`Self::next_request`]. Returns `None` if the list's resource version has
+    /// expired (410 Gone). The list then restarts and returns the same objects again.
     pub(crate) fn read(
         &mut self,
         answer: Result<Bytes, ApiFailure>,
@@ -70,11 +70,11 @@ fn items(list: &mut Value) -> Vec<Value> {
     }
 }
 
-/// The most that a list may bring.
+/// Limits on the size of a list result.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListBounds {
     pub objects: usize,
-    /// Of JSON.
+    /// Measured as JSON.
     pub bytes: usize,
 }
 
@@ -88,7 +88,8 @@ impl Default for ListBounds {
 }
 
 impl Cluster {
-    /// All pages, each object with its `apiVersion` and `kind`. Fails with `too-large` beyond the bounds.
+    /// Lists the objects of all pages, each with its `apiVersion` and `kind`. Fails with `too-large` if a limit is
+    /// exceeded.
     pub async fn list(
         &self,
         resource: &Resource,
@@ -121,7 +122,7 @@ impl Cluster {
                 return Err(too_large());
             }
         }
-        // Lists leave these fields out of the items of built-in kinds.
+        // The server omits these fields from list items of built-in kinds.
         for object in &mut objects {
             if let Value::Object(fields) = object {
                 fields
@@ -135,7 +136,7 @@ impl Cluster {
         Ok(objects)
     }
 
-    /// The `metadata` of all objects in the scope.
+    /// Lists the `metadata` of all objects in the scope.
     pub async fn metadata(
         &self,
         resource: &Resource,
@@ -153,7 +154,7 @@ impl Cluster {
         Ok(all)
     }
 
-    /// Namespace and name of the first objects, `most` at most.
+    /// Returns the namespace and name of up to `limit` objects.
     pub async fn first_names(
         &self,
         resource: &Resource,

@@ -1,28 +1,29 @@
-//! Bytes on their way through the API: compressed, in parts that objects can hold, checked on arrival.
+//! Transfers bytes through API objects: compresses them, splits them into parts that fit into an object, and verifies
+//! them on receipt.
 
 use std::io::{Read as _, Write as _};
 
 use flate2::{Compression, read::GzDecoder, write::GzEncoder};
 use sha2::{Digest as _, Sha256};
 
-/// Largest part, bytes before base64; a ConfigMap holds 1 MiB with everything.
+/// Maximum size of a part before base64 encoding. A whole ConfigMap is limited to 1 MiB.
 pub const PART_BYTES: usize = 700 << 10;
-/// Most bytes that are unpacked.
+/// Maximum size after decompression.
 const MAX_BYTES: u64 = 1 << 30;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Parcel {
-    /// In their order; at least one.
+    /// The parts in order; never empty.
     pub parts: Vec<Vec<u8>>,
-    /// Length before packing.
+    /// The uncompressed length.
     pub length: u64,
-    /// Digest before packing, lower-case hexadecimal.
+    /// The digest of the uncompressed bytes, in lower-case hexadecimal.
     pub sha256: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParcelError {
-    /// The bytes are cut off, or not gzip at all.
+    /// The data is truncated or not in gzip format.
     #[error("they cannot be unpacked: {0}")]
     Gzip(String),
     #[error("their digest is {found}, and it should be {expected}")]
@@ -52,11 +53,11 @@ impl Parcel {
     }
 }
 
-/// `packed` has the parts of a parcel, one after the other.
+/// Decompresses and verifies a payload. `packed` is the concatenation of its parts.
 pub fn unpack(packed: &[u8], length: u64, expected: &str) -> Result<Vec<u8>, ParcelError> {
     let mut unpacked = Vec::new();
     GzDecoder::new(packed)
-        // One byte more, so that the end of the stream is reached and its checksum verified.
+        // Allow one extra byte, so that the decoder reaches the end of the stream and verifies its checksum.
         .take(length.min(MAX_BYTES) + 1)
         .read_to_end(&mut unpacked)
         .map_err(|error| ParcelError::Gzip(error.to_string()))?;
@@ -71,7 +72,7 @@ pub fn unpack(packed: &[u8], length: u64, expected: &str) -> Result<Vec<u8>, Par
     }
 }
 
-/// Lower-case hexadecimal.
+/// Returns the digest in lower-case hexadecimal.
 pub fn sha256(bytes: &[u8]) -> String {
     Sha256::digest(bytes)
         .iter()

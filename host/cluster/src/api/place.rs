@@ -1,10 +1,11 @@
-//! Paths of objects. Names are checked, so that none can lead a request elsewhere than where its grants were looked up.
+//! Builds request paths. Names are validated, so that a name cannot redirect a request to a path that its grants do not
+//! cover.
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 
 use super::{discovery::Resource, failure::ApiFailure};
 
-/// Characters that stay as they are in a path: RFC 3986's unreserved ones, and the colon of RBAC names.
+/// Percent-encodes all characters except RFC 3986's unreserved ones and the colon, which occurs in RBAC names.
 const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'-')
     .remove(b'.')
@@ -12,7 +13,7 @@ const PATH_SEGMENT: &AsciiSet = &NON_ALPHANUMERIC
     .remove(b'~')
     .remove(b':');
 
-/// A path, and its series: the path without names.
+/// A request path, and its series: the path with placeholders instead of names.
 pub(super) struct Place {
     pub(super) path: String,
     pub(super) series: String,
@@ -85,18 +86,18 @@ pub(super) fn needs_namespace(resource: &Resource) -> ApiFailure {
     ))
 }
 
-/// True for an RFC 1123 label.
+/// Returns whether `text` is an RFC 1123 label.
 pub fn is_namespace(text: &str) -> bool {
     is_word(text) && is_label_value(text)
 }
 
-/// True for lower-case letters, digits and `-`, as in names of resources. False for an empty text.
+/// Returns whether `text` is non-empty and consists of lower-case letters, digits and `-`, like a resource name.
 pub(crate) fn is_word(text: &str) -> bool {
     let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
     !text.is_empty() && text.chars().all(is_allowed)
 }
 
-/// True for a valid value of a label that is not empty.
+/// Returns whether `text` is a valid, non-empty label value.
 pub(crate) fn is_label_value(text: &str) -> bool {
     let is_end = |c: char| c.is_ascii_alphanumeric();
     text.len() <= 63
@@ -105,7 +106,7 @@ pub(crate) fn is_label_value(text: &str) -> bool {
         && text.chars().all(|c| is_end(c) || "-_.".contains(c))
 }
 
-/// True if the server takes the text as a segment of a path.
+/// Returns whether the server accepts `text` as a path segment.
 fn is_object_name(text: &str) -> bool {
     !matches!(text, "" | "." | "..") && text.len() <= 253 && !text.contains(['/', '%', '\0'])
 }

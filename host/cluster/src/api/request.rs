@@ -1,4 +1,4 @@
-//! Requests as data: method, path, body.
+//! Builds API requests: method, path and body.
 
 use std::str::FromStr;
 
@@ -16,7 +16,7 @@ use super::{
     transport::JSON,
 };
 
-/// Under this name the server remembers which fields the host has set.
+/// The field manager under which the server records the fields that the host sets.
 pub const FIELD_MANAGER: &str = "kperf-host";
 
 const METADATA_LIST: &str =
@@ -24,11 +24,11 @@ const METADATA_LIST: &str =
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PatchType {
-    /// RFC 6902: a list of steps.
+    /// JSON Patch (RFC 6902): a list of operations.
     Json,
-    /// RFC 7386.
+    /// JSON Merge Patch (RFC 7386).
     Merge,
-    /// Like merge, but lists with keys are merged by them; built-in kinds only.
+    /// Like a merge patch, but lists with a merge key are merged by that key. Built-in kinds only.
     Strategic,
 }
 
@@ -59,7 +59,7 @@ impl FromStr for PatchType {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
-    /// Empty = every namespace, and objects without one.
+    /// Empty = all namespaces, or cluster-scoped objects.
     pub namespace: String,
     /// As kubectl's `--selector`; empty = all.
     pub label_selector: String,
@@ -68,7 +68,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// An empty namespace stands for every namespace.
+    /// An empty namespace means all namespaces.
     pub fn namespace(namespace: impl Into<String>) -> Self {
         Self {
             namespace: namespace.into(),
@@ -114,7 +114,7 @@ impl Prepared {
         }
     }
 
-    /// A change that the server remembers as the host's.
+    /// Builds a write request with the host's field manager.
     fn change(
         method: Method,
         place: Place,
@@ -141,7 +141,7 @@ impl Prepared {
         self
     }
 
-    /// Name in reports: `POST /api/v1/namespaces/:namespace/pods`.
+    /// Returns the series name used in reports, such as `POST /api/v1/namespaces/:namespace/pods`.
     pub fn series(&self) -> &str {
         &self.series
     }
@@ -184,7 +184,7 @@ impl Prepared {
         request.body(Body::from(self.body.to_vec()))
     }
 
-    /// Gets a path that names no object, such as `/version`.
+    /// Builds a GET request for a non-resource path, such as `/version`.
     pub(super) fn path(path: &str) -> Self {
         Self::new(Method::GET, Place::nameless(path.to_owned()))
     }
@@ -194,17 +194,17 @@ impl Prepared {
         self
     }
 
-    /// The same request as a dry run: the answer is what would be stored.
+    /// Returns the request as a server-side dry run, whose response is the object that would be stored.
     pub(crate) fn dry_run(&self) -> Self {
         self.clone().with_query("dryRun", "All")
     }
 
-    /// Pins a change to one version of the object; the server refuses it for a later one. `None` for a body without
-    /// `metadata`.
+    /// Adds a resource version precondition, so that the server rejects the write if the object has changed. Returns
+    /// `None` if the body has no `metadata`.
     pub(crate) fn at_version(&self, version: &str) -> Option<Self> {
         let mut body: Value = serde_json::from_slice(&self.body).ok()?;
         if let Value::Array(steps) = &mut body {
-            // The last step of a JSON patch wins, so no step of the patch itself can set another version.
+            // The last operation of a JSON Patch wins, so the patch itself cannot set a different version.
             let path = "/metadata/resourceVersion";
             steps.push(json!({"op": "add", "path": path, "value": version}));
         } else {
@@ -222,7 +222,7 @@ impl Prepared {
         Ok(Self::new(Method::GET, place))
     }
 
-    /// The first page of a list.
+    /// Builds the request for the first page of a list.
     pub(crate) fn list(resource: &Resource, scope: &Scope, limit: u32) -> Result<Self, ApiFailure> {
         Ok(
             Self::new(Method::GET, Place::collection(resource, &scope.namespace)?)
@@ -232,7 +232,7 @@ impl Prepared {
         )
     }
 
-    /// The page of the same list that begins at a `continue` token.
+    /// Returns the request for the page that starts at a `continue` token.
     pub(crate) fn after(&self, token: &str) -> Self {
         self.clone().with_query("continue", token)
     }
@@ -253,7 +253,7 @@ impl Prepared {
         Ok(Self::change(Method::POST, place, JSON, body))
     }
 
-    /// For example `eviction`.
+    /// Creates a subresource, for example `eviction`.
     pub fn create_subresource(
         resource: &Resource,
         namespace: &str,
@@ -265,7 +265,7 @@ impl Prepared {
         Ok(Self::change(Method::POST, place, JSON, body))
     }
 
-    /// Server-side apply, by force.
+    /// Builds a forced server-side apply.
     pub fn apply(
         resource: &Resource,
         namespace: &str,
@@ -313,7 +313,7 @@ impl Prepared {
         Ok(Self::new(Method::DELETE, place).with_body(JSON, options.to_bytes()))
     }
 
-    /// Deletes what a label selector matches, which must not be empty. Namespaced kinds need the namespace.
+    /// Deletes the objects that match a label selector, which must not be empty. Namespaced kinds require a namespace.
     pub fn delete_collection(
         resource: &Resource,
         scope: &Scope,

@@ -1,12 +1,12 @@
-//! Makes pods fit the Pod Security level `restricted`.
+//! Makes pods comply with the Pod Security level `restricted`.
 
 use serde_json::{Value, json};
 
-/// The `nonroot` user of distroless images; any user but root would do.
+/// The `nonroot` user of distroless images. Any non-root user would work.
 const USER: u32 = 65532;
 
-/// Adds to the spec of a pod what the Pod Security level `restricted` demands. Its programs then run as a user who owns
-/// none of the image's files.
+/// Adds the security context that the Pod Security level `restricted` requires to a pod spec. The containers then run
+/// as a user that owns none of the image's files.
 pub fn restrict(pod: &mut Value) {
     pod["securityContext"] = json!({
         "runAsNonRoot": true,

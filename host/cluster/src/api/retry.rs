@@ -1,4 +1,4 @@
-//! When a failed call is worth another try, and how long to wait before it.
+//! Retry policy: which failures are retried, and with what backoff.
 
 use std::time::Duration;
 
@@ -6,22 +6,22 @@ use kperf_load::Stop;
 
 use super::failure::{ApiFailure, Code};
 
-/// 1.5 to 3 s with the default backoff.
+/// Takes 1.5 to 3 s with the default backoff.
 const BRIEF_RETRIES: u32 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RetryLimits {
-    /// Tries after the first.
+    /// Maximum number of attempts after the first.
     pub retries: u32,
-    /// Wait before the first retry; doubled for each further one.
+    /// The delay before the first retry; doubled for each further retry.
     pub first: Duration,
-    /// Longest wait, unless the server asks for more.
+    /// The maximum delay, unless the server's `Retry-After` is longer.
     pub longest: Duration,
-    /// Longest `Retry-After` that is waited for. If the server asks for more, the call is not retried.
+    /// The longest `Retry-After` that is honoured. If the server requests a longer delay, the call is not retried.
     pub longest_asked: Duration,
     /// Retries after a 5xx without `Retry-After`, and after a transient rejection by admission.
     pub transient_retries: u32,
-    /// Those retries end this long after the first failure, because each attempt may take a minute.
+    /// Transient retries end this long after the first failure, because each attempt may take a minute.
     pub transient_window: Duration,
     /// Retries after a 401, which may be an expired token or an API server that is starting.
     pub unauthorized_retries: u32,
@@ -32,7 +32,7 @@ pub struct RetryLimits {
 impl Default for RetryLimits {
     fn default() -> Self {
         Self {
-            // About 35 seconds: an API server that restarts on a busy machine is back by then.
+            // About 35 seconds: enough for an API server to restart on a busy machine.
             retries: 16,
             first: Duration::from_millis(50),
             longest: Duration::from_secs(5),
@@ -60,7 +60,7 @@ impl Repeatable {
 }
 
 impl RetryLimits {
-    /// For the host's own work, whose result must not be lost.
+    /// For the host's own requests, whose results must not be lost.
     pub(crate) fn patient() -> Self {
         let limits = Self::default();
         Self {
@@ -89,8 +89,8 @@ impl RetryLimits {
         }
     }
 
-    /// For a kind of request that has already used up its retries. The error is probably permanent, and thousands of
-    /// objects must not each wait for it.
+    /// For a kind of request that has already exhausted its retries. The error is probably permanent, so thousands of
+    /// objects should not each go through the full backoff.
     pub(crate) fn after_exhaustion(self) -> Self {
         Self {
             transient_retries: self.transient_retries.min(1),
@@ -106,7 +106,7 @@ impl RetryLimits {
 
     fn max_retries(&self, failure: &ApiFailure, repeatable: Repeatable) -> u32 {
         match failure.code {
-            // The server refused the request before it did anything, whatever the verb.
+            // The server rejected the request without executing it, so any verb can be retried.
             Code::Throttled => self.retries,
             Code::Forbidden | Code::Conflict if failure.is_transient => self.transient_retries,
             Code::Forbidden => self.forbidden_retries,
@@ -127,7 +127,8 @@ impl RetryLimits {
         }
     }
 
-    /// The wait before retry number `retry` (from 1); `None` if there is to be no retry. `draw` is random, from 0 to 1.
+    /// Returns the delay before retry number `retry` (starting at 1), or `None` if the call must not be retried.
+    /// `jitter` is a random number from 0 to 1.
     pub(crate) fn wait(
         &self,
         failure: &ApiFailure,
@@ -143,13 +144,13 @@ impl RetryLimits {
         }
         let doubled = self.first.saturating_mul(1 << (retry - 1).min(20));
         let own = doubled.min(self.longest);
-        // Half fixed, half random, so that calls that failed together do not come back together.
+        // Randomise half of the delay, so that calls that failed together do not retry together.
         let own = own.mul_f64(0.5 + 0.5 * draw.clamp(0.0, 1.0));
         Some(own.max(asked.unwrap_or_default()))
     }
 }
 
-/// True if a call that may be repeated is worth another try.
+/// Returns whether an idempotent call should be retried after this failure.
 pub fn may_pass(failure: &ApiFailure) -> bool {
     RetryLimits::patient()
         .wait(failure, Repeatable::Yes, 1, 0.0)
@@ -157,7 +158,7 @@ pub fn may_pass(failure: &ApiFailure) -> bool {
 }
 
 impl ApiFailure {
-    /// An answer that makes no sense is not worth another try.
+    /// Returns false for a malformed or unexpected response, which a retry would not fix.
     fn code_allows_repeat(&self) -> bool {
         self.code != Code::Failed || self.status >= 500
     }
@@ -167,12 +168,12 @@ impl ApiFailure {
 pub(crate) struct Tried<T> {
     pub(crate) result: Result<T, ApiFailure>,
     pub(crate) retries: u32,
-    /// True if the server may have acted on a failed try before the last one.
+    /// Whether the server may have executed a failed attempt before the last one.
     pub(crate) may_have_happened: bool,
 }
 
 impl<T> Tried<T> {
-    /// A call that was given up: what the server made of it is not known.
+    /// The outcome of an abandoned call, whose effect on the server is unknown.
     pub(crate) fn interrupted() -> Self {
         Self {
             result: Err(ApiFailure::interrupted()),
@@ -182,7 +183,7 @@ impl<T> Tried<T> {
     }
 }
 
-/// Retries until the call succeeds, is not worth another try, or the run is stopped.
+/// Retries until the call succeeds, the failure is not retryable, or the run is stopped.
 pub(crate) async fn with_retries<T, F>(
     limits: &RetryLimits,
     repeatable: Repeatable,
@@ -221,7 +222,7 @@ where
     tried
 }
 
-/// Random, from 0 to 1. Not seeded, as it only spreads retries.
+/// Returns a random number from 0 to 1. It is not seeded, because it is only used for jitter.
 pub(crate) fn random_share() -> f64 {
     use std::hash::{BuildHasher as _, RandomState};
     let bits = RandomState::new().hash_one(0u8) >> 11;

@@ -1,4 +1,4 @@
-//! One request and its answer: connections, deadlines, bounds. Nothing is retried here.
+//! Sends a single request, with a timeout and a limit on the response size. Does not retry.
 
 use std::time::Duration;
 
@@ -18,12 +18,12 @@ use super::{
 };
 
 pub(crate) const JSON: &str = "application/json";
-/// Largest answer, bytes, unless the caller sets a bound.
+/// Maximum size of a response body, unless the caller sets a lower limit.
 pub(crate) const MAX_BODY_BYTES: usize = 64 << 20;
-/// Longest wait for an answer: as long as kube-apiserver lets a request take.
+/// The same as kube-apiserver's request timeout.
 const DEADLINE: Duration = Duration::from_secs(60);
 
-/// kube's client without its retries, which could not be counted.
+/// A kube client without kube's built-in retries, which could not be counted.
 #[derive(Clone)]
 pub(crate) struct Transport {
     pub(super) client: kube::Client,
@@ -41,7 +41,8 @@ impl Transport {
         })
     }
 
-    /// Reads the answer to its end; anything but 2xx is a failure, as is a page in place of an API object.
+    /// Sends the request and reads the whole response. A non-2xx status is an error, as is a web page instead of an API
+    /// object.
     pub(crate) async fn send(
         &self,
         prepared: &Prepared,
@@ -98,7 +99,7 @@ impl Transport {
     }
 }
 
-/// A 2xx response that did not come from the API server.
+/// Builds the error for a 2xx response that did not come from the API server.
 pub(crate) fn foreign_content(
     request: &str,
     status: u16,

@@ -16,7 +16,7 @@ const MAX_ITEMS: usize = 250_000;
 /// No valid name is longer.
 const MAX_NAME_BYTES: usize = 253;
 const MAX_SELECTOR_BYTES: usize = 1024;
-/// Names of objects that are only read matter for `resourceNames` in RBAC rules, for which a few suffice.
+/// Names of objects that are only read are needed just to check `resourceNames` in RBAC rules, so a few suffice.
 const MAX_READ_NAMES: usize = 16;
 const MAX_UNCLASSIFIED: usize = 5;
 
@@ -60,7 +60,7 @@ impl Intent {
             .map_or("", |(group, _)| group)
     }
 
-    /// What the request does to an object that exists.
+    /// Returns the effect of the request on an existing object.
     pub(super) fn effect(&self) -> Option<Effect> {
         match (self.verb, self.subresource.as_str()) {
             (Verb::Delete | Verb::DeleteCollection, "") | (Verb::Create, "eviction") => {
@@ -94,19 +94,19 @@ pub(super) fn qualified_name(plural: &str, subresource: &str, group: &str) -> St
 /// The objects that the requests of one [`Intent`] address.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Addressed {
-    /// With the number of requests for each.
+    /// Object names, with the number of requests for each.
     pub(super) names: BTreeMap<String, u64>,
     /// Label and field selectors of `deletecollection` requests.
     pub(super) selectors: BTreeSet<(String, String)>,
     /// True if the run probably addresses more names than these.
     pub(super) is_partial: bool,
-    /// True if all requests are sent as other users, whose permissions are not checked.
+    /// True if all requests impersonate other users, whose permissions are not checked.
     pub(super) is_impersonated: bool,
     /// True if all requests have `dryRun` set.
     is_dry_run: bool,
 }
 
-/// Everything that is known of a run's requests before it starts.
+/// The requests of a run, as far as they are known before it starts.
 #[derive(Clone, Debug, Default)]
 pub struct Intents {
     pub(super) groups: BTreeMap<Intent, Addressed>,
@@ -177,7 +177,7 @@ impl Intents {
         };
         let intent = Intent::from_request(&request, version);
         if intent.is_write() && parameter("dryRun") == "All" {
-            // It needs the permission, and affects no object.
+            // A dry run needs the permission but affects no object.
             self.entry(intent, |addressed| addressed.is_dry_run = true);
         } else if request.verb == Verb::DeleteCollection {
             self.add_selector(
@@ -234,7 +234,7 @@ impl Intents {
         self.add(Intent::new(verb, api_version, kind, namespace), "", 1);
     }
 
-    /// Adds a request of which only the permission is known.
+    /// Adds a request for which only the required permission is known.
     pub fn add_permission(&mut self, request: &Request<'_>) {
         // Permissions do not depend on the version.
         self.add(Intent::from_request(request, "v1"), "", 1);
@@ -248,7 +248,7 @@ impl Intents {
         }
     }
 
-    /// Marks the requests so far as sent on behalf of other users.
+    /// Marks all requests added so far as impersonating other users.
     pub fn mark_impersonated(&mut self) {
         for addressed in self.groups.values_mut() {
             addressed.is_impersonated = true;
@@ -256,8 +256,8 @@ impl Intents {
         self.add_access(Verb::Impersonate, "v1", "users", "");
     }
 
-    /// Marks the requests so far as a sample. A name that was seen only once suggests that others were missed (the
-    /// Good-Turing estimate of unseen names is the share of such names).
+    /// Marks all requests added so far as a sample. A name that occurs only once suggests that other names were missed:
+    /// the Good-Turing estimate of unseen names is the share of such names.
     pub fn mark_sampled(&mut self) {
         for addressed in self.groups.values_mut() {
             addressed.is_partial |= addressed.names.values().any(|&count| count == 1);
@@ -296,12 +296,12 @@ impl Intents {
         })
     }
 
-    /// For example `list pods in shop`, one text for each verb and resource.
+    /// Returns one description per verb and resource, for example `list pods in shop`.
     pub fn describe(&self) -> Vec<String> {
         self.describe_if(|_, _| true)
     }
 
-    /// As [`Self::describe`], for the requests that write.
+    /// Like [`Self::describe`], but only for writes.
     pub fn describe_writes(&self) -> Vec<String> {
         let mut writes =
             self.describe_if(|intent, addressed| intent.is_write() && !addressed.is_dry_run);
@@ -325,7 +325,7 @@ impl Intents {
             .collect()
     }
 
-    /// `None` beyond the limits. `init` is called for a new group.
+    /// Returns the group for an intent, or `None` if a limit is exceeded. Calls `init` for a new group.
     fn entry(
         &mut self,
         intent: Intent,

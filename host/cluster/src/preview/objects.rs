@@ -8,11 +8,11 @@ use super::{
 };
 use crate::api::{ApiFailure, Code, Resource, Scope, json::text_of};
 
-/// Up to this many objects are requested one by one, which is cheaper for the server than a list of unknown size.
+/// Up to this many objects are fetched individually, which is cheaper for the server than a list of unknown size.
 const PREFERRED_GETS: usize = 16;
-/// The limit for single requests if the user may not list.
+/// Maximum number of individual GET requests if the user has no permission to list.
 const MAX_GETS: usize = 500;
-/// With more namespaces than this, one cluster-wide list replaces the lists of each.
+/// With more namespaces than this, one cluster-wide list replaces the per-namespace lists.
 const MAX_NAMESPACE_LISTS: usize = 16;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -21,14 +21,14 @@ pub enum Effect {
     Modify,
 }
 
-/// Why an object is listed, from the strongest evidence to the weakest.
+/// The reason why an object is reported, ordered from the strongest evidence to the weakest.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Evidence {
     /// A request addresses the object, and the object exists.
     Addressed,
-    /// The object exists, and its name differs from names in a sample of the requests only in its final number.
+    /// The object exists, and its name differs from a name in the sampled requests only in its numeric suffix.
     SimilarName,
-    /// A request addresses the object, but its existence could not be checked, for this reason.
+    /// A request addresses the object, but its existence could not be checked. Holds the reason.
     Unverified(String),
 }
 
@@ -40,7 +40,7 @@ pub struct AffectedObject {
     pub resource: String,
     /// Empty for cluster-scoped objects.
     pub namespace: String,
-    /// `*` for the unknown objects of a selector.
+    /// `*` if the objects that match a selector are unknown.
     pub name: String,
 }
 
@@ -50,7 +50,7 @@ type Listing = BTreeMap<String, BTreeSet<String>>;
 type Match = (String, String, Evidence);
 
 impl Inspector {
-    /// Each object once, sorted by evidence and with deletions first.
+    /// Returns each affected object once, sorted by evidence and with deletions first.
     pub async fn affected_objects(&mut self, intents: &Intents) -> Vec<AffectedObject> {
         let mut by_kind: BTreeMap<_, Vec<(&Intent, &Addressed, Effect)>> = BTreeMap::new();
         for (intent, addressed) in &intents.groups {
@@ -129,12 +129,12 @@ impl Inspector {
         cluster_wide: Option<&Listing>,
     ) -> Vec<Match> {
         let names = addressed.names.keys().map(String::as_str);
-        // The server rejects a request whose scope is not that of its resource.
+        // The server rejects a request whose scope does not match that of its resource.
         if addressed.names.is_empty() || resource.namespaced == namespace.is_empty() {
             return Vec::new();
         }
         if resource.kind.is_empty() {
-            // A group of subresources, such as KubeVirt's, offers no way to read its objects.
+            // The objects of a subresource-only group, such as KubeVirt's, cannot be read.
             let to_match = |name: &str| (namespace.into(), name.into(), Evidence::Addressed);
             return names.map(to_match).collect();
         }
@@ -228,7 +228,7 @@ fn matching(listing: &Listing, namespace: &str, addressed: &Addressed) -> Vec<Ma
         .collect()
 }
 
-/// A name without its final number; `None` if it has none.
+/// Returns the name without its numeric suffix, or `None` if it has no such suffix.
 fn stem(name: &str) -> Option<&str> {
     let stem = name.trim_end_matches(|c: char| c.is_ascii_digit());
     (stem.len() < name.len()).then_some(stem)

@@ -10,9 +10,9 @@ use crate::{
     api::ApiFailure,
 };
 
-/// With more names than this, a rule with `resourceNames` is not looked for.
+/// With more names than this, the check does not look for a rule with `resourceNames`.
 const MAX_NAMES: usize = 16;
-/// Namespaces that are reviewed one by one for a permission that the user lacks cluster-wide.
+/// Maximum number of namespaces that are reviewed individually for a permission that the user lacks cluster-wide.
 const MAX_NAMESPACES: usize = 50;
 
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -27,8 +27,8 @@ struct Permission {
 type Scopes<'a> = BTreeMap<&'a str, BTreeSet<&'a str>>;
 
 impl Inspector {
-    /// One text for each missing permission, such as `update configmaps in shop`. Fails with `not-found` if the server
-    /// does not serve access reviews.
+    /// Returns a description of each missing permission, such as `update configmaps in shop`. Fails with `not-found` if
+    /// the server does not support access reviews.
     pub async fn missing_permissions(
         &mut self,
         intents: &Intents,
@@ -78,7 +78,7 @@ impl Inspector {
             } else if let Some(resource) = self.resource(intent).await? {
                 (resource.plural.clone(), resource.namespaced)
             } else {
-                // The run may define the kind first; until then its plural is unknown.
+                // The run may install the CRD first; until then the plural name is unknown.
                 continue;
             };
             let permission = Permission {

@@ -1,18 +1,18 @@
-//! Prometheus' histograms: counts of how many were at or below each bound.
+//! Prometheus histograms with cumulative buckets.
 
-/// Cumulative counts by upper bound. Quantiles are estimates, since within a bucket nothing is known.
+/// Cumulative counts by upper bound. Quantiles are estimates, because the distribution within a bucket is unknown.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Buckets {
-    /// Bound, and the count of values at or below it; ascending.
+    /// Upper bounds in ascending order, each with the count of values at or below it.
     bounds: Vec<(f64, f64)>,
     sum: f64,
 }
 
-/// A quantile between the bounds of its bucket.
+/// An estimated quantile, with the bounds of its bucket.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Estimate {
-    /// Interpolated like Prometheus' `histogram_quantile`, as if values lay evenly in their bucket. In the first and
-    /// the last bucket, of which only one bound means anything, that bound; see [`Estimate::side`].
+    /// Interpolated linearly within the bucket, like Prometheus' `histogram_quantile`. The first and the last bucket
+    /// have only one meaningful bound, which is used instead; see [`QuantileEstimate::bound_side`].
     pub value: f64,
     /// Lower bound of the bucket, exclusive.
     pub above: f64,
@@ -20,17 +20,17 @@ pub struct Estimate {
     pub at_most: f64,
 }
 
-/// On which side of a bound a value lies.
+/// The side of a bucket bound on which a value lies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Side {
-    /// Somewhere in the first bucket: at most its bound, perhaps much less.
+    /// In the first bucket: at most its bound, and possibly much less.
     AtMost,
     /// Beyond the last bound.
     Above,
 }
 
 impl Estimate {
-    /// Set if [`Estimate::value`] is only a bound for the quantile.
+    /// Returns `Some` if [`QuantileEstimate::value`] is only a bound on the quantile.
     pub fn side(&self) -> Option<Side> {
         if self.at_most.is_infinite() {
             Some(Side::Above)
@@ -43,7 +43,7 @@ impl Estimate {
 }
 
 impl Buckets {
-    /// From bounds as Prometheus writes them, with their cumulative counts.
+    /// Creates a histogram from `le` label values and their cumulative counts.
     pub fn of<'a>(counts: impl IntoIterator<Item = (&'a str, f64)>) -> Self {
         let mut buckets = Self::default();
         for (bound, count) in counts {
@@ -52,7 +52,7 @@ impl Buckets {
         buckets
     }
 
-    /// Adds to the count at a bound. A bound that is no number is ignored.
+    /// Adds to the count of a bucket. Ignores a bound that is not a number.
     pub(crate) fn add_bucket(&mut self, bound: &str, count: f64) {
         let Ok(bound) = bound.parse::<f64>() else {
             return;
@@ -74,7 +74,7 @@ impl Buckets {
         self.sum += sum;
     }
 
-    /// Each upper bound, and the count of values at or below it; ascending.
+    /// Returns the upper bounds in ascending order, each with the count of values at or below it.
     pub fn bounds(&self) -> &[(f64, f64)] {
         &self.bounds
     }
@@ -87,13 +87,13 @@ impl Buckets {
         self.sum
     }
 
-    /// `None` without values.
+    /// Returns `None` if the histogram is empty.
     pub fn mean(&self) -> Option<f64> {
         let count = self.count();
         (count > 0.0).then(|| self.sum / count)
     }
 
-    /// Servers of different versions may have different bounds: only those that both have are kept.
+    /// Merges another histogram. Servers of different versions may use different bounds; only the common bounds remain.
     pub fn add(&mut self, other: &Self) {
         self.sum += other.sum;
         if self.bounds.is_empty() {
@@ -107,7 +107,7 @@ impl Buckets {
         }
     }
 
-    /// What was added since `earlier`; `None` if a count fell, because the server began anew.
+    /// Returns the increase since `earlier`, or `None` if a count decreased because the server restarted.
     pub(crate) fn since(&self, earlier: &Self) -> Option<Self> {
         let mut bounds = Vec::with_capacity(self.bounds.len());
         for (bound, count) in &self.bounds {
@@ -131,7 +131,7 @@ impl Buckets {
         self.bounds.get(at).map(|(_, count)| *count)
     }
 
-    /// `q` from 0 to 1; `None` without values.
+    /// Estimates the quantile `q` (0 to 1). Returns `None` if the histogram is empty.
     pub fn quantile(&self, q: f64) -> Option<Estimate> {
         let count = self.count();
         if count <= 0.0 {

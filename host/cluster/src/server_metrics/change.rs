@@ -1,4 +1,4 @@
-//! What happened on every instance between two looks.
+//! The change in each instance's metrics between two scrapes.
 
 use std::time::Duration;
 
@@ -8,26 +8,26 @@ use super::{
     scrape::{Scrape, ScrapeFailure},
 };
 
-/// One instance between two looks, or over several.
+/// The change in one instance's metrics between two scrapes, or accumulated over several.
 #[derive(Clone, Debug)]
 pub struct Change {
-    /// Address and port at the last look.
+    /// Address and port at the last scrape.
     pub instance: String,
     pub elapsed: Duration,
-    /// Cores that the instance may use at once.
+    /// Number of cores that the instance can use.
     pub cores: Option<u32>,
-    /// At the first look.
+    /// Resident memory at the first scrape.
     pub resident_before: Option<f64>,
-    /// At the last look.
+    /// Resident memory at the last scrape.
     pub resident_after: Option<f64>,
-    /// Largest at any of the looks.
+    /// Maximum resident memory over all scrapes.
     pub resident_max: Option<f64>,
-    /// True if the counters began anew: what was counted before is missing.
+    /// Whether the counters were reset, so that the counts before the reset are missing.
     pub restarted: bool,
     pub counters: Counters,
-    /// At the last look.
+    /// Gauge values at the last scrape.
     pub sizes: Sizes,
-    /// Start of the process at the first and at the last look.
+    /// Process start time at the first and at the last scrape.
     processes: (Option<f64>, Option<f64>),
 }
 
@@ -53,7 +53,7 @@ impl Change {
         }
     }
 
-    /// True if `next` begins where this one ends.
+    /// Returns whether `next` is the following interval of the same instance.
     fn goes_on_in(&self, next: &Self) -> bool {
         match (self.processes.1, next.processes.0) {
             (Some(ours), Some(theirs)) => ours.total_cmp(&theirs).is_eq(),
@@ -61,7 +61,7 @@ impl Change {
         }
     }
 
-    /// Adds the next change of the same instance.
+    /// Adds the next interval of the same instance.
     pub fn add(&mut self, next: &Self) {
         self.instance.clone_from(&next.instance);
         self.elapsed += next.elapsed;
@@ -74,7 +74,7 @@ impl Change {
         self.processes.1 = next.processes.1;
     }
 
-    /// Average over the time between the looks.
+    /// Returns the average number of cores used between the scrapes.
     pub fn cores_used(&self) -> Option<f64> {
         let seconds = self.elapsed.as_secs_f64();
         (seconds > 0.0)
@@ -92,17 +92,17 @@ fn larger(one: Option<f64>, other: Option<f64>) -> Option<f64> {
 
 #[derive(Clone, Debug, Default)]
 pub struct Changes {
-    /// Seen at both looks.
+    /// Instances that were present in both scrapes.
     pub instances: Vec<Change>,
-    /// Seen at the second look only, so that it is not known what they did before.
+    /// Instances that were present only in the second scrape, so that their earlier counts are unknown.
     pub came: Vec<String>,
-    /// Seen at the first look only.
+    /// Instances that were present only in the first scrape.
     pub went: Vec<String>,
 }
 
 impl Changes {
-    /// Matches instances by the start of their process, so that another instance behind a load balancer is not taken
-    /// for a restart; then by address, if the process is younger than the first look.
+    /// Matches instances by process start time, so that a different instance behind a load balancer is not mistaken for
+    /// a restart. The remaining instances are matched by address if their process started after the first scrape.
     pub fn between(before: &Scrape, after: &Scrape) -> Self {
         let mut changes = Self::default();
         let mut earlier: Vec<&InstanceSample> = before.samples.iter().collect();
@@ -139,8 +139,8 @@ impl Changes {
         changes
     }
 
-    /// Replaces `last` by a look in the middle, and returns the changes in between. An instance that only failed this
-    /// time stays in `last` as it was: its next answer brings all of it, so that nothing is lost.
+    /// Replaces `last` with an intermediate scrape and returns the delta. If scraping an instance failed, its previous
+    /// sample stays in `last`, so that its next successful scrape covers the whole gap.
     pub fn up_to(last: &mut Scrape, mut look: Scrape) -> Self {
         let (silent, answered): (Vec<_>, Vec<_>) = std::mem::take(&mut last.samples)
             .into_iter()
@@ -159,7 +159,7 @@ impl Changes {
         changes
     }
 
-    /// True if nothing is missing: every instance was seen at both looks, and none began anew.
+    /// Returns whether the delta is complete: every instance was present in both scrapes, and none restarted.
     pub fn is_whole(&self) -> bool {
         self.came.is_empty()
             && self.went.is_empty()
@@ -176,7 +176,7 @@ impl Changes {
         all
     }
 
-    /// Seats of all instances together, and the storage that they share.
+    /// Returns the seats summed over all instances, and the size of their shared storage.
     pub fn sizes(&self) -> Sizes {
         let mut all = Sizes::default();
         for one in self.instances.iter().map(|change| &change.sizes) {
@@ -192,7 +192,7 @@ impl Changes {
         all
     }
 
-    /// Adds the changes of the next interval.
+    /// Adds the delta of the next interval.
     pub fn add(&mut self, next: &Self) {
         for change in &next.instances {
             match self
@@ -214,13 +214,14 @@ impl Changes {
     }
 }
 
-/// True if a process began after another sample was taken. Both times are by the server's clock, as ours may be off.
+/// Returns whether the process of `sample` started after `earlier` was taken. Compares the server's timestamps, because
+/// the local clock may be skewed.
 fn started_after(sample: &InstanceSample, earlier: &InstanceSample) -> bool {
-    /// The header `date` has whole seconds.
+    /// The `Date` header has a resolution of one second.
     const SLACK_SECONDS: f64 = 1.5;
     match (sample.start_time, earlier.server_time) {
         (Some(start), Some(then)) => start >= then - SLACK_SECONDS,
-        // Without times, the same address has to do.
+        // Without timestamps, rely on the matching address.
         _ => true,
     }
 }

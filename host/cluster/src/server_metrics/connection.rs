@@ -1,4 +1,4 @@
-//! One `GET` on a connection of its own, to one address of the server.
+//! Sends a single `GET` to one address of the server, on a dedicated connection.
 
 use std::{
     fmt, io,
@@ -27,15 +27,15 @@ use super::{
 };
 use crate::target::proxy::{authority, bare};
 
-/// For dialling an address of the server's URL.
+/// Connect timeout for an address of the server's URL.
 const URL_DIAL: Duration = Duration::from_secs(5);
-/// For dialling an address that only the cluster names, which may be unreachable.
+/// Connect timeout for an address from the EndpointSlice, which may be unreachable.
 const CLUSTER_DIAL: Duration = Duration::from_secs(1);
-/// More than an EndpointSlice or a Status has.
+/// Large enough for an EndpointSlice or a Status.
 const MAX_JSON_BYTES: usize = 1 << 20;
 
-/// Sends a `GET` on a connection of its own. Returns the answer, whose body is still to be read, and when the request
-/// was sent.
+/// Sends a `GET` on a new connection. Returns the response with its body unread, and the time when the request was
+/// sent.
 pub(super) async fn get(
     target: &Target,
     place: &Place,
@@ -79,7 +79,7 @@ pub(super) async fn get(
         }
     };
     if response.status() == StatusCode::UNAUTHORIZED {
-        // The next look will have renewed credentials.
+        // Trigger a refresh, so that the next scrape has new credentials.
         target.headers.refused(&headers);
     }
     Ok((response, sent))
@@ -116,7 +116,7 @@ where
         .map_err(|error| broken(&error))
 }
 
-/// The header `host`, with the port only if it is not the scheme's own.
+/// Returns the `Host` header, which omits the scheme's default port.
 fn host(target: &Target) -> String {
     let usual = if target.tls.is_some() { 443 } else { 80 };
     let whole = authority(&target.host, target.port);

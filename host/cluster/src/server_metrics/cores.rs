@@ -1,8 +1,8 @@
-//! Processor times that the kernel knows of a server on this machine: how long its threads were ready and had no core.
+//! Reads the kernel's CPU statistics for a server on this machine, including how long its threads waited for a CPU.
 //!
-//! A server that shares its cores never uses all of them, however busy it is. Its process is found by the start time in
-//! its metrics, and etcd's by the address that the server was given. Everything is read from `/proc` and `/sys`; where
-//! these are missing, or not for this user, nothing is known.
+//! A server that shares its cores never uses all of them, however busy it is. Its process is identified by the start
+//! time in its metrics, and etcd's process by the address in the server's flags. All data comes from `/proc` and
+//! `/sys`; there is no result if these are missing or unreadable.
 
 use std::{
     fs,
@@ -12,32 +12,33 @@ use std::{
 
 use nix::sys::socket::{SockaddrIn, SockaddrIn6, SockaddrStorage, getsockname};
 
-/// Unit of the kernel's times, on every architecture.
+/// The kernel's `USER_HZ`, which is the same on every architecture.
 const TICKS_PER_SECOND: f64 = 100.0;
-/// The start of a process is exact to a tick, but the start of the machine is rounded to a second.
+/// A process start time is accurate to one tick, but the boot time is rounded to a second.
 const START_SLACK_SECONDS: f64 = 1.5;
 
-/// Times of a process with all its threads, in seconds.
+/// CPU statistics of a process, summed over its threads. Times are in seconds.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct CoreTimes {
-    /// Threads ran.
+    /// Time that threads ran on a CPU.
     pub with_core: f64,
-    /// Threads were ready, and others had the cores.
+    /// Time that threads were runnable but waited for a CPU.
     pub without_core: f64,
-    /// Limits of the server's container, and of each control group above it; empty where these cannot be read.
+    /// Throttling statistics of the server's cgroup and of each ancestor; empty if they cannot be read.
     limits: Vec<Periods>,
 }
 
-/// Periods of a limit on processor time.
+/// CFS quota periods of one cgroup.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 struct Periods {
     all: f64,
-    /// Periods in which the limit was used up.
+    /// Periods in which the quota was exhausted.
     throttled: f64,
 }
 
 impl CoreTimes {
-    /// Never negative, although the times of threads that have ended are missing in the later reading.
+    /// Returns the increase since `earlier`. Clamps at zero, because threads that have exited are missing from the
+    /// later reading.
     pub(super) fn since(&self, earlier: &Self) -> Self {
         let limits = self.limits.iter().zip(&earlier.limits);
         let limits = limits.map(|(now, before)| Periods {
@@ -64,8 +65,8 @@ impl CoreTimes {
         }
     }
 
-    /// Share of the periods in which the tightest limit was used up; `None` where limits cannot be read. The kernel's
-    /// throttled seconds would say less, since they are added up over all cores.
+    /// Returns the fraction of throttled periods in the most throttled cgroup, or `None` if the cgroups cannot be read.
+    /// The kernel's throttled time is less informative, because it is summed over all cores.
     pub fn throttled(&self) -> Option<f64> {
         let limits = self.limits.iter();
         let shares = limits.map(|periods| periods.throttled / periods.all.max(1.0));
@@ -78,7 +79,7 @@ impl CoreTimes {
             .ok()?
             .flatten()
         {
-            // A thread may end while the others are read.
+            // A thread may exit while the others are being read.
             if let Ok(text) = fs::read_to_string(task.path().join("schedstat")) {
                 let (with_core, without_core) = of_schedstat(&text)?;
                 times.with_core += with_core;
@@ -90,7 +91,7 @@ impl CoreTimes {
     }
 }
 
-/// The file has nanoseconds on a core, nanoseconds in its queue, and time slices.
+/// Parses `schedstat`, which holds nanoseconds on a CPU, nanoseconds in the run queue, and the number of time slices.
 fn of_schedstat(text: &str) -> Option<(f64, f64)> {
     let mut numbers = text.split_ascii_whitespace().map(str::parse::<f64>);
     let (with_core, without_core) = (numbers.next()?.ok()?, numbers.next()?.ok()?);
@@ -109,7 +110,7 @@ fn limits(process: u32) -> Vec<Periods> {
         let group = Path::new(root).join(path.trim_start_matches('/'));
         group.join("cpu.stat").exists().then_some(group)
     });
-    // A control group without limits of its own is still under those above it.
+    // A cgroup without its own limit is still subject to the limits of its ancestors.
     let above = group.iter().flat_map(|group| group.ancestors());
     let files = above.map(|group| group.join("cpu.stat"));
     files
@@ -129,19 +130,19 @@ fn of_cpu_stat(text: &str) -> Option<Periods> {
     })
 }
 
-/// A line of `/proc/PID/stat`.
+/// The parsed contents of `/proc/PID/stat`.
 #[derive(Debug, PartialEq)]
 struct Process {
     id: u32,
     name: String,
     cpu_seconds: f64,
-    /// Since the start of the machine.
+    /// Seconds since boot.
     start_seconds: f64,
 }
 
 impl Process {
     fn read(text: &str) -> Option<Self> {
-        // The name may have spaces and brackets in it.
+        // The name may contain spaces and parentheses.
         let (id, rest) = text.split_once(" (")?;
         let (name, rest) = rest.rsplit_once(") ")?;
         let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -155,7 +156,7 @@ impl Process {
         })
     }
 
-    /// Both times are seconds since 1970.
+    /// Returns whether the process started at `start_time`. Both arguments are Unix timestamps in seconds.
     fn started(&self, start_time: f64, machine_start: f64) -> bool {
         let off = start_time - machine_start - self.start_seconds;
         off.abs() < START_SLACK_SECONDS && (off - off.round()).abs() < 1.5 / TICKS_PER_SECOND
@@ -179,9 +180,9 @@ fn command(process: u32) -> Vec<String> {
         .collect()
 }
 
-/// Ports in the URLs of a flag.
+/// Returns the ports of the URLs in a flag's value.
 fn ports(command: &[String], flag: &str) -> Vec<String> {
-    // The value of a flag follows `=`, or is the next word.
+    // A flag's value follows `=` or is the next argument.
     let words = command.iter().flat_map(|word| word.splitn(2, '='));
     let words: Vec<&str> = words.collect();
     let values = words.windows(2).filter_map(|pair| match pair {
@@ -193,7 +194,7 @@ fn ports(command: &[String], flag: &str) -> Vec<String> {
         .collect()
 }
 
-/// True if this process itself has a socket on the port.
+/// Returns whether this process has a socket on the port.
 fn is_ours(port: u16) -> bool {
     let files = fs::read_dir("/proc/self/fd")
         .into_iter()
@@ -207,13 +208,14 @@ fn is_ours(port: u16) -> bool {
     })
 }
 
-/// Times of the server on a port of this machine, found by its start and its processor time, and of its etcd.
+/// Returns the CPU times of the local server on `port` and of its etcd. Identifies the server's process by its start
+/// time and CPU time.
 pub(super) fn of_server(
     port: u16,
     start_time: f64,
     cpu_seconds: f64,
 ) -> (Option<CoreTimes>, Option<CoreTimes>) {
-    // A simulator in this process shares its times with the load.
+    // The CPU times of an in-process simulator cannot be separated from those of the load.
     if is_ours(port) {
         return (None, None);
     }
@@ -237,7 +239,7 @@ pub(super) fn of_server(
                 .iter()
                 .any(|port| asked.contains(port))
     });
-    // Clusters in containers may all have the same ports, so that several matches are none.
+    // Containerised clusters may all use the same ports, so ignore an ambiguous match.
     let etcd = etcds.next().filter(|_| etcds.next().is_none());
     (
         CoreTimes::of(server.id),
@@ -245,7 +247,7 @@ pub(super) fn of_server(
     )
 }
 
-/// True if this machine has the address.
+/// Returns whether the address belongs to this machine.
 pub(super) fn is_here(address: IpAddr) -> bool {
     UdpSocket::bind((address, 0)).is_ok()
 }

@@ -1,4 +1,4 @@
-//! Numbers of an API server that only grow while it lives.
+//! The API server's counters and histograms, which only increase while its process runs.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ pub struct RequestKey {
 }
 
 impl RequestKey {
-    /// For people: `deployments.apps`, `pods/log`.
+    /// Returns the resource for display, such as `deployments.apps` or `pods/log`.
     pub fn what(&self) -> String {
         let mut what = self.resource.clone();
         if !self.group.is_empty() {
@@ -31,7 +31,7 @@ impl RequestKey {
     }
 }
 
-/// Requests that API Priority and Fairness rejected.
+/// Labels of requests that API Priority and Fairness rejected.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RejectedKey {
     pub priority_level: String,
@@ -40,28 +40,28 @@ pub struct RejectedKey {
     pub reason: String,
 }
 
-/// Requests that API Priority and Fairness let wait.
+/// Labels of requests that API Priority and Fairness queued.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WaitKey {
     pub priority_level: String,
-    /// True if the request was carried out in the end.
+    /// Whether the request was eventually executed.
     pub executed: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct WebhookKey {
-    /// As its configuration names it, or the definition of the custom resources that it converts.
+    /// The name from the webhook configuration or, for a conversion webhook, the name of the CRD.
     pub webhook: String,
-    /// `admit` for one that may change objects, `validating` or `conversion`.
+    /// `admit` (mutating), `validating` or `conversion`.
     pub kind: String,
 }
 
-/// Requests that the server sent to etcd.
+/// Labels of requests that the server sent to etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct EtcdKey {
     /// `get`, `list`, `create`, `update`, `delete`, …
     pub operation: String,
-    /// As the server spells it: `core.Pod`, `deployments.apps`.
+    /// As the server reports it: `core.Pod`, `deployments.apps`.
     pub kind: String,
 }
 
@@ -69,8 +69,8 @@ pub struct EtcdKey {
 pub struct Requests {
     /// By status code.
     pub by_code: BTreeMap<String, f64>,
-    /// Seconds from the first byte received to the last one written; for a watch, how long it was open. By scope:
-    /// `resource`, `namespace` or `cluster`.
+    /// Seconds from the first byte received to the last byte written; for a watch, how long it was open. Keyed by
+    /// scope: `resource`, `namespace` or `cluster`.
     pub times: BTreeMap<String, Buckets>,
 }
 
@@ -79,7 +79,7 @@ impl Requests {
         total(self.by_code.values().copied())
     }
 
-    /// All scopes together.
+    /// Returns the latency histogram over all scopes.
     pub fn all_times(&self) -> Buckets {
         let mut all = Buckets::default();
         for times in self.times.values() {
@@ -101,7 +101,7 @@ impl Requests {
     }
 }
 
-/// The growth of each row; `None` if a counter went back, as after a restart.
+/// Returns the increase of each series, or `None` if a counter decreased, as it does after a restart.
 fn rows_since<K: Ord + Clone, V: Default>(
     now: &BTreeMap<K, V>,
     earlier: &BTreeMap<K, V>,
@@ -134,50 +134,50 @@ fn more(ours: &mut f64, theirs: &f64) {
     *ours += theirs;
 }
 
-/// `sum` of nothing is -0, and people would see that.
+/// `Iterator::sum` returns -0 for an empty iterator, which would show up in reports.
 fn total(counts: impl Iterator<Item = f64>) -> f64 {
     counts.fold(0.0, |all, count| all + count)
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Counters {
-    /// User and system time of the process; `None` if the server does not show it.
+    /// User and system CPU time of the process; `None` if the server does not expose it.
     pub cpu_seconds: Option<f64>,
-    /// The last cycle of garbage collection in which Go had to limit its processor time, as it does when memory is short.
+    /// The last garbage collection cycle in which Go's GC CPU limiter was active, which happens under memory pressure.
     pub limited_gc_cycle: f64,
-    /// Seconds that goroutines were ready and waited for a core.
+    /// Seconds that runnable goroutines waited for a CPU.
     pub core_waits: Buckets,
-    /// Times of the server's threads; `None` if it is not on this machine.
+    /// Kernel CPU statistics of the server; `None` if it does not run on this machine.
     pub core_times: Option<CoreTimes>,
-    /// Times of the threads of its etcd.
+    /// Kernel CPU statistics of the server's etcd.
     pub etcd_core_times: Option<CoreTimes>,
     pub requests: BTreeMap<RequestKey, Requests>,
     pub rejected: BTreeMap<RejectedKey, f64>,
-    /// Seconds that requests waited in queues of API Priority and Fairness.
+    /// Seconds that requests waited in API Priority and Fairness queues.
     pub waits: BTreeMap<WaitKey, Buckets>,
-    /// Share of its seats that a priority level had in use, once for each nanosecond.
+    /// Seat utilisation by priority level, with one observation per nanosecond.
     pub seats_used: BTreeMap<String, Buckets>,
-    /// Seconds that webhooks took.
+    /// Webhook latency in seconds.
     pub webhooks: BTreeMap<WebhookKey, Buckets>,
-    /// Seconds that requests to etcd took.
+    /// etcd request latency in seconds.
     pub etcd: BTreeMap<EtcdKey, Buckets>,
-    /// By resource, how often its watch cache was filled anew from etcd.
+    /// Number of times that the watch cache was initialised from etcd, by resource.
     pub cache_initializations: BTreeMap<String, f64>,
-    /// By resource, watches that the server ended because their clients were too slow.
+    /// Number of watches that the server terminated because their clients were too slow, by resource.
     pub terminated_watchers: BTreeMap<String, f64>,
 }
 
 impl Counters {
-    /// What was added since `earlier`, and whether the server began anew in between. If it did, only what was counted
-    /// after that is known.
+    /// Returns the increase since `earlier`, and whether the server restarted in between. After a restart, the result
+    /// contains only the counts since the restart.
     pub fn since(&self, earlier: &Self) -> (Self, bool) {
         self.without(earlier)
             .map_or_else(|| (self.clone(), true), |counters| (counters, false))
     }
 
-    /// `None` if a counter went back.
+    /// Returns `None` if a counter decreased.
     fn without(&self, earlier: &Self) -> Option<Self> {
-        // A counter that is no longer there began anew as well.
+        // A counter that has disappeared also indicates a restart.
         let are_kept = earlier
             .requests
             .keys()
@@ -214,7 +214,7 @@ impl Counters {
         })
     }
 
-    /// `other` is of another instance, or of a later time.
+    /// Adds the counters of another instance or of a later interval.
     pub fn add(&mut self, other: &Self) {
         if let Some(seconds) = other.cpu_seconds {
             *self.cpu_seconds.get_or_insert(0.0) += seconds;
@@ -244,14 +244,14 @@ impl Counters {
         add_rows(ours, theirs, more);
     }
 
-    /// Number of requests for resources. Watches are left out, since they are counted when they end.
+    /// Returns the number of completed resource requests. Excludes watches, which are only counted when they end.
     pub fn answered(&self) -> f64 {
         let requests = self.requests.iter();
         let answered = requests.filter(|(key, _)| key.verb != "WATCH" && !key.resource.is_empty());
         total(answered.map(|(_, requests)| requests.count()))
     }
 
-    /// Times of requests for resources, without watches and connections.
+    /// Returns the latency of resource requests, excluding `WATCH` and `CONNECT`.
     pub fn times(&self) -> Buckets {
         let mut all = Buckets::default();
         for (key, requests) in &self.requests {

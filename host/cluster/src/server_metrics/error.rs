@@ -1,4 +1,4 @@
-//! Why an instance gave no numbers.
+//! Errors from scraping an instance.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pub enum ScrapeError {
          kubectl create clusterrole metrics-reader --verb=get --non-resource-url=/metrics, bound to the user"
     )]
     Forbidden {
-        /// The server's message with `: ` before it, or nothing.
+        /// The server's message prefixed with `: `, or empty.
         of_server: String,
     },
     #[error("`/metrics` answers {0}")]
@@ -29,7 +29,7 @@ pub enum ScrapeError {
 }
 
 impl ScrapeError {
-    /// True if the server answered, but not with numbers.
+    /// Returns whether the server responded with an error status.
     pub fn is_refusal(&self) -> bool {
         matches!(self, Self::Forbidden { .. } | Self::Status(_))
     }

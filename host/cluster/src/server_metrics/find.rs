@@ -1,5 +1,5 @@
-//! Where the instances of an API server are: every address behind its host name, and those that the cluster
-//! itself names in the EndpointSlice of the service `kubernetes`.
+//! Discovers the instances of an API server: all addresses that its host name resolves to, and the addresses in the
+//! EndpointSlice of the `kubernetes` Service.
 
 use std::{future::Future, io, net::SocketAddr, pin::Pin};
 
@@ -14,17 +14,17 @@ pub(crate) const SLICE: &str =
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// One of the addresses behind the server's URL.
+    /// An address that the server's URL resolves to.
     Url,
-    /// Named by the cluster. From outside of its network such an address may be unreachable.
+    /// An address from the EndpointSlice, which may be unreachable from outside the cluster network.
     Cluster,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Place {
-    /// Address and port; with a proxy, the name and port that it resolves.
+    /// Address and port; with a proxy, the host name and port for the proxy to resolve.
     pub(crate) name: String,
-    /// `None` if a proxy dials.
+    /// `None` if the connection goes through a proxy.
     pub(crate) address: Option<SocketAddr>,
     pub(crate) origin: Origin,
 }
@@ -39,7 +39,7 @@ impl Place {
     }
 }
 
-/// Turns a host name into all its addresses.
+/// Resolves a host name to all of its addresses.
 pub trait Resolve: Send + Sync {
     fn resolve<'a>(
         &'a self,
@@ -85,7 +85,7 @@ pub(crate) async fn of_url(target: &Target, resolver: &dyn Resolve) -> io::Resul
     Ok(places)
 }
 
-/// Addresses of ready endpoints, with the port for HTTPS.
+/// Returns the addresses of the ready endpoints, with the HTTPS port.
 pub(crate) fn of_slice(slice: &Value) -> Vec<SocketAddr> {
     let port = items_of(&slice["ports"])
         .find(|port| port["name"] == "https")

@@ -1,4 +1,4 @@
-//! What one API server instance says of itself at one moment.
+//! The metrics of one API server instance from a single scrape.
 
 use std::{
     collections::BTreeMap,
@@ -10,8 +10,8 @@ use super::{
     text,
 };
 
-/// Names of the series that are kept, sorted. Servers since 1.29 have them, but for `apiserver_resource_objects`, which
-/// replaces `apiserver_storage_objects` from 1.34 on.
+/// The metric names that are collected, sorted. Servers since 1.29 expose all of them, except
+/// `apiserver_resource_objects`, which replaces `apiserver_storage_objects` in 1.34.
 const WANTED: [&str; 28] = [
     "apiserver_admission_webhook_admission_duration_seconds_bucket",
     "apiserver_admission_webhook_admission_duration_seconds_sum",
@@ -43,21 +43,21 @@ const WANTED: [&str; 28] = [
     "process_start_time_seconds",
 ];
 
-/// Most rows of one family. An API server has fewer.
+/// Maximum number of series per metric family. A real API server has fewer.
 const MAX_ROWS: usize = 20_000;
 
 pub(crate) fn wanted(name: &str) -> bool {
     WANTED.binary_search(&name).is_ok()
 }
 
-/// How much there is of something at one moment.
+/// Gauge values at the time of a scrape.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Sizes {
-    /// By priority level, seats for requests in progress. Levels lend each other seats.
+    /// The current APF seat limit by priority level. Levels lend seats to each other.
     pub seats: BTreeMap<String, f64>,
-    /// Stored objects by resource, such as `deployments.apps`. Servers count them once a minute.
+    /// Stored objects by resource, such as `deployments.apps`. The server updates these counts once a minute.
     pub objects: BTreeMap<String, f64>,
-    /// Files of the largest etcd of the server.
+    /// Size of the server's largest etcd database.
     pub storage_bytes: Option<f64>,
 }
 
@@ -65,22 +65,22 @@ pub struct Sizes {
 pub struct InstanceSample {
     /// Address and port.
     pub instance: String,
-    /// When the answer began.
+    /// When the response headers arrived.
     pub taken: Instant,
-    /// Time for the whole answer.
+    /// Time from sending the request to the end of the response.
     pub took: Duration,
-    /// The server's clock, seconds since 1970; `None` if the answer has no date.
+    /// The server's clock as a Unix timestamp in seconds; `None` if the response has no `Date` header.
     pub server_time: Option<f64>,
-    /// Start of the process, seconds since 1970. It tells instances apart.
+    /// The process start time as a Unix timestamp in seconds. It identifies the instance.
     pub start_time: Option<f64>,
-    /// Threads that may run Go code at once.
+    /// Number of threads that can run Go code simultaneously.
     pub gomaxprocs: Option<f64>,
     pub resident_bytes: Option<f64>,
-    /// Requests in progress, by kind: `readOnly`, `mutating`.
+    /// Requests in flight, by kind: `readOnly`, `mutating`.
     pub inflight: BTreeMap<String, f64>,
     pub sizes: Sizes,
     pub counters: Counters,
-    /// True if rows were dropped because there were too many.
+    /// Whether series were dropped because there were too many.
     pub cut: bool,
 }
 
@@ -101,7 +101,7 @@ impl InstanceSample {
         }
     }
 
-    /// Cores that the instance may use at once; `None` if it does not say.
+    /// Returns the number of cores that the instance can use, or `None` if it does not report GOMAXPROCS.
     pub fn cores(&self) -> Option<u32> {
         self.gomaxprocs.map(|threads| threads as u32)
     }
@@ -113,7 +113,7 @@ impl InstanceSample {
         }
     }
 
-    /// True if the text had nothing of an API server.
+    /// Returns whether the response contained no API server metrics.
     pub(crate) fn is_empty(&self) -> bool {
         self.gomaxprocs.is_none()
             && self.start_time.is_none()
@@ -139,14 +139,14 @@ impl InstanceSample {
             "apiserver_flowcontrol_current_limit_seats" => {
                 add(&mut self.sizes.seats, label("priority_level"), value, cut);
             }
-            // -1 = the server failed to count them.
+            // -1 means that the server failed to count the objects.
             "apiserver_resource_objects" | "apiserver_storage_objects" if value >= 0.0 => {
                 if let Some(objects) = row(&mut self.sizes.objects, kind(sample), cut) {
                     *objects = value;
                 }
             }
             "apiserver_storage_size_bytes" => {
-                // Not the sum: an etcd has a line for each resource in `--etcd-servers-overrides`.
+                // Use the maximum, not the sum: an etcd has one series for each resource in `--etcd-servers-overrides`.
                 let largest = self.sizes.storage_bytes.get_or_insert_default();
                 *largest = largest.max(value);
             }
@@ -174,7 +174,7 @@ impl InstanceSample {
         }
     }
 
-    /// Takes a line of a histogram.
+    /// Records a histogram sample.
     fn take_times(&mut self, sample: &text::Sample<'_>) {
         let (counters, cut) = (&mut self.counters, &mut self.cut);
         let label = |name: &str| sample.label(name).to_owned();
@@ -226,7 +226,7 @@ impl InstanceSample {
     }
 }
 
-/// `None` if there are too many rows already.
+/// Returns the entry for `key`, or `None` if the limit on the number of series is reached.
 fn row<'a, K: Ord, V: Default>(
     rows: &'a mut BTreeMap<K, V>,
     key: K,
@@ -247,7 +247,7 @@ fn add<K: Ord>(rows: &mut BTreeMap<K, f64>, key: K, value: f64, cut: &mut bool) 
 
 fn request_key(sample: &text::Sample<'_>) -> RequestKey {
     let (verb, subresource) = (sample.label("verb"), sample.label("subresource"));
-    // Some servers count reading a log as a connection.
+    // Some servers report log requests with the verb CONNECT.
     let verb = match (verb, subresource) {
         ("CONNECT", "log") => "GET",
         _ => verb,
@@ -260,7 +260,7 @@ fn request_key(sample: &text::Sample<'_>) -> RequestKey {
     }
 }
 
-/// Older servers say `type="*core.Pod"`, newer ones `group` and `resource`.
+/// Older servers use the label `type="*core.Pod"`; newer servers use `group` and `resource`.
 fn kind(sample: &text::Sample<'_>) -> String {
     let kind = sample.label("type");
     if !kind.is_empty() {

@@ -1,4 +1,4 @@
-//! Asks every instance for its metrics, each at its own address under the server's TLS name.
+//! Scrapes every instance at its own address, using the server's TLS name.
 
 use std::{
     fmt,
@@ -22,18 +22,18 @@ use super::{
 };
 use crate::target::proxy::authority;
 
-/// For one instance, from dialling to the last line.
+/// Timeout for scraping one instance, from dialling to the end of the response.
 const DEADLINE: Duration = Duration::from_secs(10);
-/// For finding the instances.
+/// Timeout for each step of instance discovery.
 const FIND: Duration = Duration::from_secs(5);
-/// Before a busy instance is asked again.
+/// Delays before the retries after a 429 or 503.
 const PAUSES: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(100),
     Duration::from_millis(200),
     Duration::from_millis(400),
 ];
-/// More text than any API server has.
+/// Larger than the `/metrics` response of any API server.
 const MAX_TEXT_BYTES: usize = 512 << 20;
 
 #[derive(Clone, Debug)]
@@ -46,13 +46,13 @@ pub struct ScrapeFailure {
 
 #[derive(Clone, Debug, Default)]
 pub struct Scrape {
-    /// One for each process, however many addresses it has.
+    /// One sample per process, even if the process has several addresses.
     pub samples: Vec<InstanceSample>,
     pub failures: Vec<ScrapeFailure>,
 }
 
 impl Scrape {
-    /// By instance; `None` where an instance does not say.
+    /// Returns the number of cores of each instance, or `None` where it is unknown.
     pub fn cores(&self) -> Vec<(String, Option<u32>)> {
         let failed = self
             .failures
@@ -67,16 +67,16 @@ impl Scrape {
     }
 }
 
-/// Knows the instances of a server and asks them.
+/// Scrapes the instances of an API server.
 ///
 /// ```no_run
 /// # async fn example(target: &kperf_load::plan::Target) {
-/// use kperf_cluster::server_metrics::{Changes, Scraper};
-/// let scraper = Scraper::find(target).await;
+/// use kperf_cluster::server_metrics::{ScrapeDelta, Scraper};
+/// let scraper = Scraper::discover(target).await;
 /// let before = scraper.scrape().await;
 /// let after = scraper.scrape().await;
-/// for change in Changes::between(&before, &after).instances {
-///     println!("{}: {:?} CPU seconds", change.instance, change.counters.cpu_seconds);
+/// for delta in ScrapeDelta::between(&before, &after).instances {
+///     println!("{}: {:?} CPU seconds", delta.instance, delta.counters.cpu_seconds);
 /// }
 /// # }
 /// ```
@@ -84,7 +84,7 @@ impl Scrape {
 pub struct Scraper {
     target: Arc<Target>,
     places: Vec<Place>,
-    /// Why the host name could not be resolved.
+    /// The error from resolving the host name.
     unresolved: Option<String>,
     deadline: Duration,
 }
@@ -99,8 +99,9 @@ impl fmt::Debug for Scraper {
 }
 
 impl Scraper {
-    /// Finds the instances: all addresses of the host name and, if certificates are verified, those that the cluster
-    /// names. Takes five seconds for each at most. A server that cannot be found fails in [`Self::scrape`].
+    /// Discovers the instances: all addresses of the host name and, if certificates are verified, the addresses in the
+    /// EndpointSlice. Each of the two steps takes at most five seconds. A failure to resolve the name is reported by
+    /// [`Self::scrape`].
     pub async fn find(target: &Target) -> Self {
         Self::find_with(target, &SystemResolver).await
     }
@@ -118,8 +119,8 @@ impl Scraper {
             Ok(Err(error)) => scraper.unresolved = Some(error.to_string()),
             Err(_) => scraper.unresolved = Some("the name was not resolved in time".to_owned()),
         }
-        // Requests carry the run's credentials, and only a verified certificate proves that an address from the cluster
-        // is the cluster's. A proxy may reach other addresses than this machine.
+        // Requests carry the run's credentials, and only a verified certificate proves that an address from the
+        // EndpointSlice belongs to the cluster. A proxy may reach different addresses than this machine does.
         let is_proven = target.tls.as_ref().is_some_and(|tls| tls.is_verified);
         if is_proven && target.proxy.is_none() {
             let named = tokio::time::timeout(FIND, scraper.named_by_cluster()).await;
@@ -137,7 +138,7 @@ impl Scraper {
         scraper
     }
 
-    /// Limit for one instance; 10 s unless set.
+    /// Sets the timeout for scraping one instance. The default is 10 s.
     #[must_use]
     pub fn with_deadline(mut self, deadline: Duration) -> Self {
         self.deadline = deadline;
@@ -151,7 +152,7 @@ impl Scraper {
             .collect()
     }
 
-    /// Asks all instances at once. An instance with several addresses comes once.
+    /// Scrapes all instances concurrently. An instance with several addresses is reported once.
     pub async fn scrape(&self) -> Scrape {
         let mut scrape = Scrape::default();
         if let Some(reason) = &self.unresolved {
@@ -173,10 +174,10 @@ impl Scraper {
         }
         let mut answers = Vec::new();
         while let Some(answer) = asked.join_next().await {
-            // A panic has been reported already.
+            // A panic has already been reported.
             answers.extend(answer.ok());
         }
-        // Addresses of the URL come first, so that they name an instance that the cluster names too.
+        // Addresses of the URL come first, so that they name an instance that is also in the EndpointSlice.
         answers.sort_by_key(|(number, ..)| *number);
         for (_, place, answer) in answers {
             match answer {
@@ -199,7 +200,7 @@ impl Scraper {
         scrape
     }
 
-    /// Addresses that the cluster names; empty if these cannot be read.
+    /// Returns the addresses in the EndpointSlice; empty if it cannot be read.
     async fn named_by_cluster(&self) -> Vec<SocketAddr> {
         for place in &self.places {
             match get(&self.target, place, find::SLICE, "application/json").await {
@@ -221,7 +222,7 @@ impl Scraper {
     }
 }
 
-/// Asks again if the instance is too busy to answer.
+/// Scrapes an instance, and retries if it responds with 429 or 503.
 async fn numbers(target: &Target, place: &Place) -> Result<InstanceSample, ScrapeError> {
     for pause in PAUSES {
         match look(target, place).await {

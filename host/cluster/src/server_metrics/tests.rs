@@ -1,4 +1,4 @@
-//! Instances over real sockets: each at its own address, all under one TLS name.
+//! Scrapes instances over real sockets, each at its own address and all with the same TLS name.
 
 use std::{
     future::Future, io, net::SocketAddr, pin::Pin, sync::Arc, sync::atomic::AtomicU32,
@@ -18,7 +18,7 @@ use tokio_rustls::TlsAcceptor;
 
 use super::*;
 
-/// The name in the certificate; nothing resolves it but the resolver of the test.
+/// The name in the certificate. Only the test's resolver can resolve it.
 const NAME: &str = "api.example";
 
 struct Fixed(Vec<SocketAddr>);
@@ -39,7 +39,7 @@ impl Resolve for Fixed {
     }
 }
 
-/// An instance that knows its number of cores, counts its scrapes, and names others in its EndpointSlice.
+/// Starts a fake instance that reports its number of cores, counts its scrapes, and lists `peers` in its EndpointSlice.
 async fn instance(
     tls: &Arc<ServerConfig>,
     cores: u32,
@@ -98,7 +98,7 @@ async fn instance(
     address
 }
 
-/// Both ends of TLS for [`NAME`].
+/// Returns matching server and client TLS configurations for [`SERVER_NAME`].
 fn tls() -> (Arc<ServerConfig>, Arc<ClientConfig>) {
     let made = rcgen::generate_simple_self_signed([NAME.to_owned()]).unwrap();
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der()).unwrap();
@@ -165,7 +165,7 @@ async fn every_address_of_a_name_is_asked_under_that_name() {
 async fn instances_that_the_cluster_names_are_asked_once() {
     let (server, client) = tls();
     let hidden = instance(&server, 8, 30.5, &[]).await;
-    // Its EndpointSlice names the hidden one; a second address of the URL is the same process.
+    // This instance lists the hidden instance in its EndpointSlice. The URL's second address reaches the same process.
     let named = instance(&server, 2, 10.5, &[hidden]).await;
     let same = instance(&server, 2, 10.5, &[]).await;
     let resolver = Fixed(vec![named, same]);
@@ -193,7 +193,7 @@ async fn an_address_that_proves_nothing_gets_no_credentials() {
     );
 }
 
-/// One CONNECT that must ask for `authority`; what follows goes to `address`.
+/// Starts a proxy that accepts only an authenticated CONNECT to `authority`, and tunnels it to `address`.
 async fn proxy(authority: &'static str, address: SocketAddr) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let here = listener.local_addr().unwrap();
@@ -237,7 +237,7 @@ async fn through_a_proxy_the_name_is_asked_once() {
             authorization: Some(HeaderValue::from_static("Basic bWU6eW91")),
         },
     });
-    // The proxy resolves names, so the test's resolver knows none.
+    // The proxy resolves names, so the test's resolver returns no addresses.
     let nobody = Fixed(Vec::new());
     let scraper = Scraper::find_with(&target, &nobody).await;
     assert_eq!(scraper.addresses(), [authority]);
@@ -273,7 +273,7 @@ async fn what_cannot_be_read_says_why_and_spoils_nothing_else() {
     );
     assert_eq!(refused.cores(), [(one.to_string(), None)]);
 
-    // A server with another certificate, and an address without server.
+    // A server with a different certificate, and an address without a server.
     let (other, _) = tls();
     let stranger = instance(&other, 2, 10.5, &[]).await;
     let gone = {

@@ -1,14 +1,14 @@
-//! Prometheus' text format (version 0.0.4), read as it arrives.
+//! A streaming parser for the Prometheus text format (version 0.0.4).
 //!
-//! Input: bytes in pieces of any size. Output: the samples whose name is wanted, read strictly. An API server shows
-//! some megabytes, of which little is wanted: of other lines only the name is read, and never more than one line is
-//! kept.
+//! The parser accepts chunks of any size, and strictly parses the samples whose names pass a filter. An API server
+//! exposes several megabytes, of which little is needed: for other lines the parser reads only the name, and it never
+//! buffers more than one line.
 
 use std::borrow::Cow;
 
 use memchr::{memchr, memchr2};
 
-/// API servers have no longer lines.
+/// API servers do not produce longer lines.
 const MAX_LINE_BYTES: usize = 64 << 10;
 
 #[derive(Debug, PartialEq)]
@@ -19,7 +19,7 @@ pub(crate) struct Sample<'a> {
 }
 
 impl Sample<'_> {
-    /// Empty if there is no such label, as in Prometheus.
+    /// Returns an empty string for a missing label, as Prometheus does.
     pub(crate) fn label(&self, name: &str) -> &str {
         self.labels
             .iter()
@@ -31,18 +31,18 @@ impl Sample<'_> {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line}: {reason}")]
 pub struct TextError {
-    /// From 1.
+    /// 1-based.
     pub line: usize,
     pub reason: String,
 }
 
-/// Cuts the stream into lines and reads those that are wanted.
+/// Splits the stream into lines and parses those that pass the filter.
 #[derive(Debug, Default)]
 pub(crate) struct Reader {
-    /// The beginning of an unfinished line.
+    /// The start of an incomplete line.
     rest: Vec<u8>,
     line: usize,
-    /// The last name that was not wanted. Most lines repeat the name of the line before.
+    /// The last name that the filter rejected. Most lines have the same name as the previous line.
     unwanted: Vec<u8>,
 }
 
@@ -91,7 +91,8 @@ impl Reader {
         Ok(())
     }
 
-    /// To be called at the end of the text. The format ends every line, so an open one means that something is missing.
+    /// Must be called at the end of the input. Every line ends with a newline, so a partial line means that the input
+    /// was truncated.
     pub(crate) fn finish(self) -> Result<(), TextError> {
         if self.rest.is_empty() {
             return Ok(());
@@ -134,7 +135,7 @@ fn read_line(
     let value = value
         .parse()
         .map_err(|_| format!("{name}: {value:?} is not a number"))?;
-    // A time stamp may follow, although API servers give none.
+    // A timestamp may follow, although API servers do not send one.
     if let Some(stamp) = words.next()
         && stamp.parse::<i64>().is_err()
     {
@@ -153,7 +154,7 @@ fn read_line(
 
 type Labels<'a> = Vec<(&'a str, Cow<'a, str>)>;
 
-/// Labels, and the text behind their closing brace.
+/// Returns the labels and the text after the closing brace.
 fn read_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
     let mut labels = Vec::with_capacity(12);
     loop {
@@ -176,14 +177,14 @@ fn read_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
     }
 }
 
-/// The text behind `sign`, if only blanks are before it.
+/// Returns the text after `delimiter`, if only whitespace precedes it.
 fn behind(sign: u8, text: &str) -> Option<&str> {
     let text = text.trim_ascii_start();
     text.get(1..)
         .filter(|_| text.as_bytes().first() == Some(&sign))
 }
 
-/// The text before the closing quote, and the text behind it.
+/// Returns the unescaped text before the closing quote, and the text after it.
 fn quoted(mut text: &str) -> Option<(Cow<'_, str>, &str)> {
     let mut value = Cow::Borrowed("");
     loop {
@@ -194,7 +195,7 @@ fn quoted(mut text: &str) -> Option<(Cow<'_, str>, &str)> {
             [_, b'n', ..] => ('\n', 2),
             [_, b'"', ..] => ('"', 2),
             [_, b'\\', ..] => ('\\', 2),
-            // Any other escape stands for itself, backslash included.
+            // Any other escape sequence is taken literally, including the backslash.
             _ => ('\\', 1),
         };
         value.to_mut().push(plain);

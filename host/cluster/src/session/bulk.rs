@@ -1,10 +1,11 @@
-//! Many changes at a pace.
+//! Bulk operations: many object changes at a given rate.
 //!
-//! Open loop: the time of an action follows from its number, or is given, whatever the server does.
-//! An action that finds no place free is late, is sent as soon as there is one, and is counted.
+//! The load is open loop: an action's scheduled time follows from its index or is given explicitly, regardless of the
+//! server's responses. An action that finds no free in-flight slot is sent as soon as a slot is free, and is counted as
+//! late.
 //!
 //! ```text
-//! push → queue (1000 actions) → due? → place free? (in_flight) → operations, one after the other → record
+//! push → queue (1000 actions) → wait until scheduled → acquire in-flight slot → operations in sequence → recorder
 //! ```
 
 mod each;
@@ -36,11 +37,11 @@ pub use each::perform_each;
 use pace::Pace;
 use record::Record;
 
-/// Actions that may wait to be started.
+/// Maximum number of actions that wait to be started.
 const QUEUE: usize = 1000;
-/// An action is late by more than this, as in the load engine.
+/// An action counts as late if it is delayed by more than this, as in the load engine.
 const LATE_AFTER: Duration = Duration::from_millis(1);
-/// Most actions at once: each has a connection.
+/// Maximum number of concurrent actions. Each uses its own connection.
 const MAX_IN_FLIGHT: u32 = 10_000;
 const IN_FLIGHT_PACED: u32 = 100;
 const IN_FLIGHT_UNPACED: u32 = 10;
@@ -49,35 +50,36 @@ const IN_FLIGHT_UNPACED: u32 = 10;
 pub struct BulkOptions {
     /// Name of the phase in the report.
     pub name: String,
-    /// Actions a second; 0 = as fast as `in_flight` lets.
+    /// Actions per second; 0 = as fast as `in_flight` allows.
     pub rate_per_sec: f64,
-    /// Actions that are due at once at the start; 0 is taken as 1.
+    /// Number of actions that may start immediately at the beginning; 0 is treated as 1.
     pub burst: u32,
-    /// Most actions at once, each on a connection of its own; 0 = 100 with a pace, else 10.
+    /// Maximum number of concurrent actions, each on its own connection; 0 = 100 with pacing, otherwise 10.
     pub in_flight: u32,
-    /// Actions have times of their own; `rate_per_sec` and `burst` are ignored.
+    /// Whether each action has its own scheduled time. If so, `rate_per_sec` and `burst` are ignored.
     pub scheduled: bool,
-    /// Ends the bulk with the first operation that fails for good.
+    /// Whether the bulk ends at the first operation that fails after its retries.
     pub stop_on_failure: bool,
 }
 
-/// Operations that are done one after the other, as one unit of the pace. After a failed one the next is still tried.
+/// Operations that run in sequence and count as one unit for pacing. A failed operation does not prevent the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Action {
-    /// Intended time since the first push, nanoseconds, ascending; ignored unless the bulk is `scheduled`.
+    /// The scheduled time in nanoseconds since the first push, in ascending order; ignored unless the bulk is
+    /// `scheduled`.
     pub at_ns: u64,
     pub operations: Vec<Operation>,
 }
 
 impl Action {
-    /// Share of [`ACTION_MEMORY_KIB`].
+    /// Returns the action's share of [`ACTION_MEMORY_KIB`].
     fn kib(&self) -> u32 {
         let bytes: usize = self.operations.iter().map(Operation::text_bytes).sum();
         u32::try_from(bytes >> 10).map_or(ACTION_MEMORY_KIB, |kib| kib.min(ACTION_MEMORY_KIB))
     }
 }
 
-/// An action, with its room in memory until it is done.
+/// An action with its memory permit, which is held until the action finishes.
 #[derive(Debug)]
 struct Queued {
     action: Action,
@@ -86,26 +88,26 @@ struct Queued {
 
 #[derive(Clone, Debug)]
 pub struct BulkOutcome {
-    /// Actions pushed; those that were never started are `dropped` in the phase's counters.
+    /// Number of actions pushed. Actions that never started count as `dropped` in the phase's counters.
     pub actions: u64,
     pub succeeded: u64,
-    /// Operations that failed for good.
+    /// Operations that failed after their retries.
     pub failed: u64,
-    /// Those of `failed` whose object exists already.
+    /// The part of `failed` whose object already existed.
     pub already_existing: u64,
-    /// Actions started late because `in_flight` was used up.
+    /// Actions that started late because the `in_flight` limit was reached.
     pub late: u64,
-    /// Tries after the first.
+    /// Attempts after the first.
     pub retries: u64,
-    /// First messages of each class of failures.
+    /// The first error messages of each error class.
     pub messages: BTreeMap<String, Vec<String>>,
-    /// What ended the bulk early: `denied`, `interrupted`, or the failure that was to stop it.
+    /// The reason why the bulk ended early: `denied`, `interrupted`, or the failure that triggered `stop_on_failure`.
     pub error: Option<ApiFailure>,
-    /// The bulk as a phase of the report. It has no shards, since a bulk has no threads of its own.
+    /// The bulk as a phase of the report. It has no shards, because a bulk has no threads of its own.
     pub phase: PhaseResult,
 }
 
-/// Dropping a bulk cancels what is not done.
+/// A running bulk operation. Dropping it cancels the unfinished actions.
 #[derive(Debug)]
 pub struct Bulk {
     name: String,
@@ -128,7 +130,7 @@ impl Drop for AbortOnDrop {
 #[derive(Debug)]
 struct Shared {
     session: Arc<Session>,
-    /// Stops this bulk alone.
+    /// Stops only this bulk.
     halt: Stop,
     stop_on_failure: bool,
     record: Mutex<Record>,
@@ -156,8 +158,8 @@ impl Shared {
         self.halt.is_stopped() || self.session.stop().is_stopped()
     }
 
-    /// Waits until an action is due and a place is free, and counts the action. Returns the place, and whether the
-    /// action is late for want of one; `None` if the bulk ends first.
+    /// Waits for an action's scheduled time and for a free in-flight slot, and counts the action. Returns the slot's
+    /// permit and whether waiting for it made the action late, or `None` if the bulk stops first.
     async fn wait_for_turn(
         &self,
         intended: Option<Instant>,
@@ -190,7 +192,7 @@ impl Shared {
         Some((place, is_late))
     }
 
-    /// Why no more can be pushed.
+    /// Returns the reason why no more actions can be pushed.
     fn reason(&self) -> ApiFailure {
         self.record
             .lock()
@@ -201,7 +203,7 @@ impl Shared {
 }
 
 impl Bulk {
-    /// The clock starts with the first push. Needs a tokio runtime.
+    /// Starts a bulk. Its clock starts with the first push. Requires a tokio runtime.
     pub fn start(session: &Arc<Session>, options: &BulkOptions) -> Result<Self, ApiFailure> {
         let rate = options.rate_per_sec;
         if !rate.is_finite() || rate < 0.0 {
@@ -241,13 +243,13 @@ impl Bulk {
         })
     }
 
-    /// Number of actions that were pushed and have not finished. Dropped with the bulk.
+    /// Returns the number of actions that were pushed and have not finished. The counter is dropped with the bulk.
     pub fn unfinished(&self) -> Weak<AtomicU64> {
         Arc::downgrade(&self.shared.unfinished)
     }
 
-    /// Waits while 1000 actions are not started, or the run's actions that are not done take 256 MiB. Fails with what
-    /// ended the bulk.
+    /// Queues actions. Waits while 1000 actions are queued, or while the run's unfinished actions occupy 256 MiB. Fails
+    /// with the error that ended the bulk.
     pub async fn push(&self, actions: Vec<Action>) -> Result<(), ApiFailure> {
         for action in actions {
             if self.scheduled {
@@ -262,7 +264,7 @@ impl Bulk {
             if self.shared.is_ended() {
                 return Err(self.shared.reason());
             }
-            // Counted before the wait, so that actions that are never started are known.
+            // Count the action before waiting, so that actions that never start are reported.
             self.shared.record.lock().actions += 1;
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
             let room = Arc::clone(&self.shared.session.action_memory);
@@ -344,7 +346,7 @@ async fn dispatch(
             unfinished.fetch_sub(1, Ordering::Relaxed);
             drop((place, room));
         });
-        // Finished tasks would pile up.
+        // Reap finished tasks, so that they do not accumulate.
         while running.try_join_next().is_some() {}
     }
     // `push` must not wait for actions that will not be started.
@@ -361,7 +363,7 @@ async fn dispatch(
 }
 
 async fn act(shared: Arc<Shared>, action: Action, intended: Option<Instant>, is_late: bool) {
-    // Without a pace an operation is due when it can be sent.
+    // Without pacing, an operation's scheduled time is its actual send time.
     let mut due = intended;
     for operation in &action.operations {
         if shared.is_ended() {
@@ -373,7 +375,7 @@ async fn act(shared: Arc<Shared>, action: Action, intended: Option<Instant>, is_
                 let mut record = shared.record.lock();
                 record.sent(&performed, intended, is_late);
                 drop(record);
-                // The next operation is due as soon as this one is done.
+                // The next operation is scheduled for the time when this one completes.
                 due = due.map(|_| performed.answered);
                 if let Err(failure) = &performed.result
                     && (shared.stop_on_failure || failure.code == Code::Interrupted)
@@ -407,7 +409,7 @@ mod tests {
             }],
         };
         assert_eq!(action(3 << 10, 4 << 10).kib(), 7);
-        // An action that is larger than all memory for actions waits until it is alone.
+        // An action that exceeds the whole memory budget waits until it is the only one.
         assert_eq!(action(300 << 20, 0).kib(), ACTION_MEMORY_KIB);
     }
 }

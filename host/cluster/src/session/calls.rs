@@ -1,4 +1,4 @@
-//! One method for each verb, with grants and retries.
+//! One method per API verb, with grant checks and retries.
 
 use serde_json::Value;
 
@@ -14,7 +14,7 @@ use crate::{
 };
 
 impl Session {
-    /// The object as stored; null for a deletion.
+    /// Performs the operation and returns the stored object, or null for a deletion.
     async fn change(&self, operation: &Operation) -> Result<Value, ApiFailure> {
         let Performed { series, result, .. } = self.perform(operation).await?;
         let body = result?;
@@ -30,7 +30,8 @@ impl Session {
             .await
     }
 
-    /// Server-side apply, by force. A new object gets the run's label, an object that the run did not create does not.
+    /// Performs a forced server-side apply. A new object gets the run label; an existing object that the run did not
+    /// create does not.
     pub async fn apply(&self, manifest: &str) -> Result<Value, ApiFailure> {
         self.change(&Operation::of_manifest(Change::Apply, manifest))
             .await
@@ -62,7 +63,7 @@ impl Session {
         .await
     }
 
-    /// Succeeds if there is no such object.
+    /// Also succeeds if the object does not exist.
     pub async fn delete(
         &self,
         api_version: &str,
@@ -74,8 +75,8 @@ impl Session {
         self.change(&deletion).await.map(drop)
     }
 
-    /// Deletes the objects of a kind that the run created, within the scope. An empty namespace means each one in which
-    /// the run created that kind. Returns before the objects are gone.
+    /// Deletes the run's objects of a kind within the scope. An empty namespace means every namespace in which the run
+    /// created that kind. Does not wait until the objects are gone.
     pub async fn delete_all(
         &self,
         api_version: &str,
@@ -109,7 +110,7 @@ impl Session {
         Ok(())
     }
 
-    /// `namespace` is empty for kinds without one.
+    /// `namespace` is empty for cluster-scoped kinds.
     pub async fn get(
         &self,
         api_version: &str,
@@ -122,7 +123,7 @@ impl Session {
         self.stored(&resource, namespace, name).await
     }
 
-    /// [`Self::get`] for an object that may not exist.
+    /// Like [`Self::get`], but returns `None` if the object does not exist.
     pub(crate) async fn find(
         &self,
         api_version: &str,
@@ -136,7 +137,7 @@ impl Session {
         }
     }
 
-    /// All pages. Fails with `too-large` beyond the default [`ListBounds`].
+    /// Lists all pages. Fails with `too-large` if the result exceeds the default [`ListLimits`].
     pub async fn list(
         &self,
         api_version: &str,
@@ -149,8 +150,8 @@ impl Session {
             .await
     }
 
-    /// Looks at any number of objects, page by page. If the list takes so long that its revision is gone, it begins
-    /// again, and `look` sees objects once more.
+    /// Calls `visit` for each object, page by page and without a size limit. If the list's resource version expires,
+    /// the list restarts and `visit` sees objects again.
     pub(crate) async fn for_each(
         &self,
         resource: &Resource,
@@ -161,7 +162,7 @@ impl Session {
         self.for_each_of(pages, look).await
     }
 
-    /// [`Self::for_each`] with the `metadata` of objects, without the rest crossing the wire.
+    /// Like [`Self::for_each`], but fetches only the `metadata` of the objects.
     pub(crate) async fn for_each_metadata(
         &self,
         resource: &Resource,

@@ -1,9 +1,11 @@
-//! Deletes what a run created, found by its label: objects first, definitions of kinds next, namespaces last.
+//! Deletes the objects that a run created, found by the run label: first ordinary objects, then CRDs, then namespaces.
 //!
-//! Only objects with the run's label, and what is in namespaces that the run created, are deleted. If the run's record
-//! is at hand, the label is not enough: outside its namespaces an object goes only if the run created it, by its UID.
-//! Finalizers are respected, and reported if they keep an object. A server that is away is waited for until the
-//! deadline. At the end the run's kinds are looked at once more, for objects that the server was still creating.
+//! Cleanup deletes only objects with the run label and the contents of namespaces that the run created. If the run's
+//! record is available, the label is not enough: outside the run's namespaces, an object is deleted only if its UID
+//! shows that the run created it.
+//!
+//! Finalizers are respected, and reported if they block a deletion. An unreachable server is retried until the
+//! deadline. A final pass lists the run's kinds again, to catch objects that the server was still creating.
 
 mod found;
 mod leftovers;
@@ -29,10 +31,10 @@ pub use runs::{FoundRun, FoundRuns, runs};
 pub struct Left {
     /// `pods` or `deployments.apps`.
     pub resource: String,
-    /// Empty for kinds without one.
+    /// Empty for cluster-scoped kinds.
     pub namespace: String,
     pub name: String,
-    /// What the object waits for: `waits for finalizer example.io/guard`.
+    /// The reason why the object still exists, such as `waiting for finalizer example.io/guard`.
     pub holding: String,
 }
 
@@ -45,21 +47,21 @@ impl fmt::Display for Left {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CleanReport {
-    /// Objects with the run's label that are gone, by resource.
+    /// Number of deleted objects with the run label, by resource.
     pub deleted: BTreeMap<String, u64>,
-    /// Objects that are still there, at most 100 of each resource.
+    /// Objects that still exist, at most 100 per resource.
     pub left: Vec<Left>,
-    /// Number of all objects that are still there.
+    /// Total number of objects that still exist.
     pub left_count: u64,
-    /// Errors that no later try made good, without repetition.
+    /// Errors that no retry resolved, without duplicates.
     pub errors: Vec<String>,
-    /// Kinds that could not be looked at and, as far as can be told, need not be; and objects with the run's label that
-    /// the run did not create, which were left alone.
+    /// Notes on kinds that could not be listed but probably need no cleanup, and on skipped objects that have the run
+    /// label but were not created by the run.
     pub notes: Vec<String>,
 }
 
 impl CleanReport {
-    /// True if nothing of the run is left, as far as could be seen.
+    /// Returns whether the cleanup ended without errors and without known leftover objects.
     pub fn is_complete(&self) -> bool {
         self.left_count == 0 && self.errors.is_empty()
     }
@@ -68,12 +70,12 @@ impl CleanReport {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CleanProgress {
     pub deleted: u64,
-    /// Objects that are still there, as far as is known.
+    /// Number of objects that are known to still exist.
     pub left: u64,
 }
 
-/// Deletes everything of a run. `recorded` is what the run says it created; without it every kind of the server is
-/// looked at, which takes a request for each.
+/// Deletes all objects of a run. `recorded` lists the kinds that the run created; without it, every kind on the server
+/// is searched, which takes one request per kind.
 pub async fn clean(
     cluster: &Cluster,
     run: &RunId,

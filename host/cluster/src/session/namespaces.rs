@@ -1,5 +1,5 @@
-//! Namespaces of a run: those that the server has made for it, told by their UIDs from others of the same name. They
-//! are the run's until it deletes them.
+//! The namespaces that a run owns. A run owns a namespace from its creation until the run deletes it. The UID
+//! distinguishes it from other namespaces with the same name.
 
 use std::time::Duration;
 
@@ -8,16 +8,16 @@ use serde_json::{Value, json};
 use super::Session;
 use crate::api::{ApiFailure, Code};
 
-/// Pause between two looks at namespaces that are to vanish.
+/// How often to poll while waiting for namespaces to be deleted.
 const POLL: Duration = Duration::from_millis(500);
 
 impl Session {
-    /// True if the run may do in the namespace whatever has no effect outside of it.
+    /// Returns whether the run owns the namespace, and so may do anything in it that has no effect outside.
     pub(crate) fn owns_namespace(&self, namespace: &str) -> bool {
         self.gate.owns(namespace)
     }
 
-    /// Notes a namespace that the server has made for the run.
+    /// Records a namespace that the server has created for the run.
     pub(crate) fn own_namespace(&self, name: &str, uid: &str) {
         if !name.is_empty() {
             self.leaving.lock().remove(name);
@@ -26,14 +26,15 @@ impl Session {
         }
     }
 
-    /// Notes that the run has deleted a namespace. The next one of this name may be another user's.
+    /// Records that the run has deleted a namespace. The next namespace with this name may belong to another user.
     pub(crate) fn let_namespace_go(&self, name: &str) {
         if self.gate.disown(name) {
             self.leaving.lock().insert(name.to_owned());
         }
     }
 
-    /// Notes that the namespace with this UID is gone. The run may have created the next one of this name already.
+    /// Records that the namespace with this UID is gone. The run may already have created a new namespace with this
+    /// name.
     fn disown_namespace(&self, name: &str, uid: &str) {
         if self.own_namespace_uid(name).as_deref() == Some(uid) {
             self.gate.disown(name);
@@ -41,7 +42,7 @@ impl Session {
         }
     }
 
-    /// UID of a namespace that the run owns, or has deleted and not seen gone.
+    /// Returns the UID of a namespace that the run owns, or that it has deleted and that may still be terminating.
     pub(crate) fn own_namespace_uid(&self, name: &str) -> Option<String> {
         let is_known = self.owns_namespace(name) || self.leaving.lock().contains(name);
         is_known
@@ -49,7 +50,7 @@ impl Session {
             .flatten()
     }
 
-    /// The namespace with this UID as it is now; `not-found` if it is gone, although there may be another one of this
+    /// Fetches the namespace with this UID. Fails with `not-found` if it is gone, even if another namespace has its
     /// name.
     async fn created_namespace(&self, name: &str, uid: &str) -> Result<Value, ApiFailure> {
         let namespaces = self.resource("v1", "Namespace").await?;
@@ -70,8 +71,8 @@ impl Session {
         found
     }
 
-    /// Succeeds if the run owns the namespace already. Fails with `already-exists` if the namespace is not the run's,
-    /// and with `conflict` while it is being deleted.
+    /// Also succeeds if the run already owns the namespace. Fails with `already-exists` if the run does not own it, and
+    /// with `conflict` while it is terminating.
     pub async fn create_namespace(
         &self,
         name: &str,
@@ -99,19 +100,19 @@ impl Session {
                     "namespace {name:?} is being deleted; wait until it is gone, then create it anew"
                 ),
             )),
-            // The run's namespace went, and another user has taken the name.
+            // The run's namespace was deleted, and another user has reused the name.
             Err(gone) if gone.code == Code::NotFound => Err(failure),
             Err(failure) => Err(failure),
         }
     }
 
-    /// Returns before the namespace is gone. From now on the run may do nothing in it without grants.
+    /// Does not wait until the namespace is gone. From now on, the run needs grants to access it.
     pub async fn delete_namespace(&self, name: &str) -> Result<(), ApiFailure> {
         self.delete("v1", "Namespace", "", name).await
     }
 
-    /// Waits until namespaces are gone; new ones of the same names do not count if the run created the old ones. Fails
-    /// with `timeout`, and what keeps one of them.
+    /// Waits until the namespaces are gone. If the run created a namespace, a new namespace with the same name is
+    /// ignored. Fails with `timeout`, naming the reason why one of the namespaces still exists.
     pub async fn namespaces_gone(
         &self,
         names: &[String],

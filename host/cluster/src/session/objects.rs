@@ -7,21 +7,21 @@ use serde_json::Value;
 
 use crate::{api::Resource, track::stamps::Stamps};
 
-/// Kinds that a run created, and in which namespaces. The objects themselves are found by the run's label, and told by
-/// their UIDs from others that have it.
+/// The kinds that a run created, and in which namespaces. The objects themselves are found by the run label; their UIDs
+/// distinguish them from other objects with that label.
 #[derive(Clone, Debug, Default)]
 pub struct RunObjects {
-    /// A kind is here once, in the version in which the run first created it. There are few.
+    /// Each kind appears once, in the version in which the run first created it. The list is short.
     kinds: Vec<(Arc<Resource>, BTreeSet<String>)>,
-    /// Namespaces that the run asked for, with the UIDs of those that the server has made.
+    /// Namespaces that the run requested, with their UIDs once the server has created them.
     namespaces: BTreeMap<String, Option<String>>,
-    /// How many creations of an object have no answer: the server may still be at work on them.
+    /// Number of create requests without a response, per object. The server may still be executing them.
     unanswered: BTreeMap<Creation, u32>,
-    /// Objects that the server has made. `None`: everything with the run's label is the run's.
+    /// Objects that the server has created. If `None`, the run owns every object with its label.
     created: Option<Arc<Stamps>>,
 }
 
-/// Resource, namespace and name of an object that was asked for. The name is empty if the server generates it.
+/// Resource, namespace and name of a requested object. The name is empty if the server generates it.
 type Creation = (String, String, String);
 
 fn creation(resource: &Resource, namespace: &str, name: &str) -> Creation {
@@ -29,7 +29,7 @@ fn creation(resource: &Resource, namespace: &str, name: &str) -> Creation {
 }
 
 impl RunObjects {
-    /// `created` gets a stamp for each object that the server makes.
+    /// `created` receives the request timing of each object that the server creates.
     pub(crate) fn stamped_by(created: Arc<Stamps>) -> Self {
         Self {
             created: Some(created),
@@ -37,7 +37,8 @@ impl RunObjects {
         }
     }
 
-    /// For callers that know the kinds without having recorded them. Kinds without namespaces have none.
+    /// For callers that know the kinds without having recorded them. Cluster-scoped kinds have an empty set of
+    /// namespaces.
     pub fn of_kinds(kinds: impl IntoIterator<Item = (Arc<Resource>, BTreeSet<String>)>) -> Self {
         Self {
             kinds: kinds.into_iter().collect(),
@@ -45,15 +46,15 @@ impl RunObjects {
         }
     }
 
-    /// Makes everything with the run's label the run's, whatever its UID; for runs without a plugin. Everywhere the
-    /// right to `deletecollection` is then enough.
+    /// Treats every object with the run label as owned, regardless of its UID; for runs without a plugin. The
+    /// `deletecollection` permission is then sufficient in every namespace.
     #[must_use]
     pub fn by_label(mut self) -> Self {
         self.created = None;
         self
     }
 
-    /// `namespace` is empty for kinds without one.
+    /// `namespace` is empty for cluster-scoped kinds.
     pub(crate) fn add(&mut self, resource: &Arc<Resource>, namespace: &str) {
         let known = self
             .kinds
@@ -69,31 +70,31 @@ impl RunObjects {
         }
     }
 
-    /// Notes a namespace before the server makes it. An empty name is not known yet.
+    /// Records a namespace before the server creates it. Ignores an empty name, which the server has yet to generate.
     pub(crate) fn ask_for_namespace(&mut self, name: &str) {
         if !name.is_empty() {
             self.namespaces.entry(name.to_owned()).or_default();
         }
     }
 
-    /// Notes a namespace that the server has made.
+    /// Records a namespace that the server has created.
     pub(crate) fn add_namespace(&mut self, name: &str, uid: &str) {
         self.namespaces
             .insert(name.to_owned(), Some(uid.to_owned()));
     }
 
-    /// UID of the last namespace that was made under this name.
+    /// Returns the UID of the latest namespace that was created with this name.
     pub(crate) fn namespace_uid(&self, name: &str) -> Option<String> {
         self.namespaces.get(name).cloned().flatten()
     }
 
-    /// Notes that a creation is sent.
+    /// Records that a create request is being sent.
     pub(crate) fn ask(&mut self, resource: &Resource, namespace: &str, name: &str) {
         let key = creation(resource, namespace, name);
         *self.unanswered.entry(key).or_default() += 1;
     }
 
-    /// Notes that a creation is answered.
+    /// Records that a create request has received its response.
     pub(crate) fn answer(&mut self, resource: &Resource, namespace: &str, name: &str) {
         let key = creation(resource, namespace, name);
         if let Some(count) = self.unanswered.get_mut(&key) {
@@ -114,7 +115,7 @@ impl RunObjects {
             .map(|(resource, namespaces)| (resource, namespaces))
     }
 
-    /// Namespaces in which the kind was created, in any version.
+    /// Returns the namespaces in which the run created the kind, in any version.
     pub(crate) fn namespaces_of(&self, resource: &Resource) -> Vec<String> {
         self.kinds
             .iter()
@@ -123,7 +124,7 @@ impl RunObjects {
             .collect()
     }
 
-    /// Namespaces that the run asked for, made or not.
+    /// Returns the namespaces that the run requested, whether or not they were created.
     pub(crate) fn namespaces(&self) -> impl Iterator<Item = &String> {
         self.namespaces.keys()
     }
@@ -136,12 +137,12 @@ impl RunObjects {
         !self.unanswered.is_empty()
     }
 
-    /// True if everything with the run's label in this namespace is the run's.
+    /// Returns whether the run owns every object with its label in this namespace.
     pub(crate) fn owns_all_in(&self, namespace: &str) -> bool {
         self.created.is_none() || self.created_namespace(namespace)
     }
 
-    /// True if the run created an object that has its label.
+    /// Returns whether the run created an object that has the run label.
     pub(crate) fn owns(&self, resource: &Resource, metadata: &Value) -> bool {
         let text = |key: &str| metadata[key].as_str().unwrap_or_default();
         let (namespace, name) = (text("namespace"), text("name"));

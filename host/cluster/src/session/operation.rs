@@ -1,7 +1,7 @@
-//! One change of one object: checked against the grants, labelled, sent, tried again, stamped.
+//! A single operation on one object: authorised, labelled, sent with retries, and timed.
 //!
 //! ```text
-//! prepare: grants → label → outside the run's namespaces: dry run → send → stamp
+//! prepare: authorise → label → dry run (outside the run's namespaces) → send → record timing
 //! ```
 
 mod dry_run;
@@ -22,47 +22,48 @@ use crate::{
     track::stamps::Stamp,
 };
 
-/// Most retries of a change whose object another client changes meanwhile. The API server makes as many.
+/// Maximum number of retries after a conflict with another client's write. The API server uses the same number.
 const OVERTAKEN: u32 = 5;
-/// KubeVirt passes on conflicts with its own controllers when volumes change. Its clients try 15 times.
+/// For volume changes, KubeVirt passes conflicts with its own controllers on to the client. Its clients make 15
+/// attempts.
 const VOLUME_OVERTAKEN: u32 = 14;
 
-/// What is done with an object; `Get` changes nothing.
+/// The type of an operation. All types except `Get` are writes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Change {
     /// Fails if the object exists.
     Create,
-    /// Server-side apply, by force.
+    /// A forced server-side apply.
     Apply,
     /// Replaces the whole object.
     Update,
     Patch(PatchType),
-    /// Succeeds if there is no such object.
+    /// Also succeeds if the object does not exist.
     Delete,
     Get,
 }
 
-/// One request about one object. If `body` is a manifest, kind, namespace and name may be left out here; if given, they
-/// must be the same. For a subresource they are taken from here, as its body may be of another kind.
+/// One request for one object. If `body` is a manifest, the kind, namespace and name may be empty; if set, they must
+/// match the manifest. For a subresource they are taken from these fields, because its body may be of a different kind.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Operation {
     pub change: Change,
     /// For example `apps/v1`.
     pub api_version: String,
     pub kind: String,
-    /// Empty for kinds without one.
+    /// Empty for cluster-scoped kinds.
     pub namespace: String,
     pub name: String,
-    /// Of `Create`, `Update` and `Patch`; empty for the object itself.
+    /// For `Create`, `Update` and `Patch`; empty for the object itself.
     pub subresource: String,
-    /// The manifest or the patch, JSON; of `Delete` its options, see [`DeleteOptions::parse`]; empty for `Get`.
+    /// The manifest or patch as JSON. For `Delete`, the options (see [`DeleteOptions::parse`]); empty for `Get`.
     ///
     /// [`DeleteOptions::parse`]: crate::api::DeleteOptions::parse
     pub body: String,
 }
 
 impl Operation {
-    /// Bytes of all texts: a plugin may make any of them long.
+    /// Returns the total size of all strings, because a plugin can make any of them large.
     pub(crate) fn text_bytes(&self) -> usize {
         let Self {
             change: _,
@@ -77,7 +78,7 @@ impl Operation {
         texts.into_iter().map(String::len).sum()
     }
 
-    /// An operation whose kind, namespace and name are in its manifest.
+    /// Creates an operation whose kind, namespace and name come from its manifest.
     pub fn of_manifest(change: Change, manifest: impl Into<String>) -> Self {
         Self {
             body: manifest.into(),
@@ -85,7 +86,7 @@ impl Operation {
         }
     }
 
-    /// An operation without a body.
+    /// Creates an operation without a body.
     pub fn of_object(
         change: Change,
         api_version: &str,
@@ -107,11 +108,11 @@ impl Operation {
 
 #[derive(Debug)]
 pub(crate) struct Performed {
-    /// Name in reports.
+    /// The series name used in reports.
     pub(crate) series: String,
-    /// When the first try was sent.
+    /// When the first attempt was sent.
     pub(crate) sent: Instant,
-    /// When the last answer was read.
+    /// When the last response was read.
     pub(crate) answered: Instant,
     pub(crate) retries: u32,
     pub(crate) result: Result<Bytes, ApiFailure>,
@@ -132,7 +133,7 @@ struct StoredMetadata<'a> {
     uid: Cow<'a, str>,
 }
 
-/// A checked operation.
+/// An operation that has been authorised and validated.
 struct Ready {
     prepared: Prepared,
     resource: Arc<Resource>,
@@ -142,7 +143,7 @@ struct Ready {
     repeatable: Repeatable,
     /// True if the request may create the object.
     creates: bool,
-    /// True if the request is for one version of the object, and has to be prepared again for another.
+    /// Whether the request has a resource version precondition, and so must be prepared again after a conflict.
     is_pinned: bool,
 }
 
@@ -168,8 +169,8 @@ impl Ready {
 }
 
 impl Session {
-    /// Fails if nothing could be sent: a malformed manifest, an unknown kind, a missing grant. Such a failure is in no
-    /// report.
+    /// Performs an operation. Fails only if no request could be sent, for example because of a malformed manifest, an
+    /// unknown kind or a missing grant. Such a failure does not appear in any report.
     pub(crate) async fn perform(&self, operation: &Operation) -> Result<Performed, ApiFailure> {
         let stop = self.stop();
         let mut overtaken = 0;
@@ -204,7 +205,8 @@ impl Session {
         let stop = self.stop();
         let is_kept = ready.creates && !self.is_upkeep;
         if is_kept {
-            // Recorded before it is sent, so that the clean-up looks for it even if the run ends meanwhile.
+            // Record the object before sending, so that the cleanup searches for it even if the run ends during the
+            // request.
             self.record(&ready.resource, &ready.namespace, &ready.name);
         }
         let sent = Instant::now();
@@ -267,7 +269,8 @@ impl Session {
             Err(failure) if failure.code == Code::NotFound && ready.change == Change::Delete => {
                 Ok(Bytes::new())
             }
-            // A try whose answer was lost may have created the object. Then it has the run's label.
+            // An attempt whose response was lost may have created the object. In that case the object has the run
+            // label.
             Err(failure)
                 if failure.code == Code::AlreadyExists
                     && ready.change == Change::Create
@@ -289,7 +292,7 @@ impl Session {
 
     fn note_created(&self, ready: &Ready, body: &[u8], sent: Instant, answered: Instant) {
         let Stored { metadata } = serde_json::from_slice(body).unwrap_or_default();
-        // Only the answer has a generated name.
+        // A generated name is only available in the response.
         let name = match ready.name.as_str() {
             "" => &*metadata.name,
             given => given,

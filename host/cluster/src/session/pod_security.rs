@@ -1,8 +1,8 @@
-//! Labels of a run's namespaces.
+//! Controls the labels of a run's namespaces.
 //!
-//! The Pod Security level keeps pods away from the nodes: the API server refuses pods that do more than the level
-//! allows. By other labels, policies and webhooks choose their namespaces. A stranger's benchmark may create namespaces
-//! and pods without any grant, so the host sets the level `baseline`, and allows no other label but a stricter level.
+//! The Pod Security level isolates pods from the nodes: the API server rejects pods that violate it. Policies and
+//! webhooks select namespaces by other labels. An untrusted benchmark may create namespaces and pods without any grant,
+//! so the host sets the level `baseline` and allows no other label except a stricter level.
 
 use serde_json::{Value, json};
 
@@ -15,23 +15,24 @@ use crate::{
     api::{ApiFailure, Code, Prepared},
 };
 
-/// Label of a namespace: the level whose rules its pods have to keep.
+/// The namespace label that sets the enforced Pod Security level.
 const ENFORCE: &str = "pod-security.kubernetes.io/enforce";
-/// Labels that only make the server warn, or write to its audit log.
+/// Labels that only cause warnings or audit log entries.
 const SAYING: [&str; 2] = [
     "pod-security.kubernetes.io/warn",
     "pod-security.kubernetes.io/audit",
 ];
-/// Namespaces that every cluster has.
+/// Namespaces that exist in every cluster.
 const EVERYWHERE: [&str; 2] = ["default", "kube-public"];
 
-/// The higher, the fewer pods get in. `is_strict`: the cluster refuses ordinary pods in namespaces without a label.
+/// Ranks a level: the higher the rank, the fewer pods are admitted. `strict_default` means that the cluster rejects
+/// ordinary pods in namespaces without a label.
 fn strictness(level: Option<&str>, is_strict: bool) -> u8 {
     match level {
         Some("restricted") => 2,
         Some("baseline") => 1,
         None if is_strict => 2,
-        // The server refuses unknown levels itself.
+        // The server itself rejects unknown levels.
         _ => 0,
     }
 }
@@ -52,8 +53,8 @@ fn label_denied(namespace: &Value, label: &str) -> ApiFailure {
 }
 
 impl Session {
-    /// Checks the labels of a new namespace, and gives it the level `baseline`, or none if the cluster by itself is
-    /// stricter. The run may ask for `restricted`; with the grant for it, for any label.
+    /// Checks the labels of a new namespace and sets the level `baseline`, or no level if the cluster's default is
+    /// stricter. The run may request `restricted`, or any label if it has the grant for that.
     pub(crate) async fn set_level(&self, namespace: &mut Value) -> Result<(), ApiFailure> {
         let labels = namespace["metadata"]["labels"].as_object();
         let unusual = labels.into_iter().flatten().find(|(key, value)| {
@@ -70,7 +71,7 @@ impl Session {
             return Ok(());
         }
         let is_strict = self.is_strict().await;
-        // The run's label was added before, so there are labels.
+        // The run label has already been added, so the labels map exists.
         if let Some(labels) = namespace["metadata"]["labels"].as_object_mut() {
             if is_strict {
                 labels.remove(ENFORCE);
@@ -81,7 +82,7 @@ impl Session {
         Ok(())
     }
 
-    /// Refuses a change of a namespace that lets more pods in, unless the run may set any label.
+    /// Denies a change that weakens a namespace's Pod Security level, unless the run may set any label.
     pub(crate) async fn keep_level(&self, before: &Value, after: &Value) -> Result<(), ApiFailure> {
         if level(before) == level(after) {
             return Ok(());
@@ -90,13 +91,13 @@ impl Session {
         if strictness(level(after), is_strict) >= strictness(level(before), is_strict) {
             return Ok(());
         }
-        // Without a label a namespace is as open as the cluster is.
+        // A namespace without the label uses the cluster's default level.
         let label = format!("{ENFORCE}={}", level(after).unwrap_or("privileged"));
         self.decide(&ANY_LABELS)
             .map_err(|_| label_denied(after, &label))
     }
 
-    /// Adds to a refusal by Pod Security the grant that would have let the pod in.
+    /// Extends a Pod Security rejection with a hint about the grant that would allow the pod.
     pub(crate) fn with_level_hint(&self, failure: ApiFailure) -> ApiFailure {
         if !failure.message.contains("violates PodSecurity") || self.gate().allows_any_labels() {
             return failure;
@@ -110,7 +111,8 @@ impl Session {
         }
     }
 
-    /// True if the cluster by itself refuses pods that `baseline` allows; false if that cannot be learnt.
+    /// Returns whether the cluster's default level rejects pods that `baseline` allows; false if this cannot be
+    /// determined.
     async fn is_strict(&self) -> bool {
         let ask = || async {
             for namespace in EVERYWHERE {
@@ -123,8 +125,8 @@ impl Session {
         *self.is_strict.get_or_init(ask).await
     }
 
-    /// Tries a pod that `baseline` allows and `restricted` refuses, with a dry run. `None` if the answer says nothing
-    /// about the cluster: the namespace has a level of its own, or the pod is refused for another reason.
+    /// Creates a pod that `baseline` allows and `restricted` rejects, as a dry run. Returns `None` if the result says
+    /// nothing about the cluster's default: the namespace has its own level, or the pod is rejected for another reason.
     async fn refuses_ordinary_pods(&self, namespace: &str) -> Option<bool> {
         let namespaces = self.resource("v1", "Namespace").await.ok()?;
         let found = self.stored(&namespaces, "", namespace);

@@ -1,4 +1,4 @@
-//! Requests whose answers are no objects: a path as it is, and commands in containers. They are not retried.
+//! Requests whose responses are not objects: GET of a raw path, and exec in a container. They are not retried.
 
 use bytes::Bytes;
 
@@ -8,9 +8,8 @@ use crate::{
     api::{ApiFailure, Command},
 };
 
-/// Largest answer.
 const MOST_BYTES: usize = 8 << 20;
-/// The metrics of a large cluster's API server are longer.
+/// The `/metrics` response of a large cluster exceeds [`MAX_RESPONSE_BYTES`].
 const MOST_BYTES_OF_METRICS: usize = 64 << 20;
 
 #[derive(Clone, Debug)]

@@ -1,4 +1,4 @@
-//! The retries of a session: how many there were, and which kinds of requests fail in spite of them.
+//! Retry statistics of a session: the number of retries, and the series whose requests fail despite them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use crate::api::RetryLimits;
 
-/// Further error classes are counted together.
+/// Error classes beyond this number are counted as `unknown/other`.
 const MAX_CLASSES: usize = 64;
 
 #[derive(Debug, Default)]
@@ -31,7 +31,8 @@ impl Retries {
         self.by_class.lock().clone()
     }
 
-    /// A circuit breaker: reduces `limits` for a series until one of its requests succeeds again.
+    /// A circuit breaker: reduces the retries of `policy` for an exhausted series until one of its requests succeeds
+    /// again.
     pub(super) fn limits_for(&self, series: &str, limits: RetryLimits) -> RetryLimits {
         if self.exhausted.lock().contains(series) {
             limits.after_exhaustion()

@@ -1,4 +1,4 @@
-//! A configuration as a kubeconfig for other programs: the same server, the same user.
+//! Exports a configuration as a kubeconfig with the same server and user, for other programs.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kube::config::{
@@ -7,7 +7,7 @@ use kube::config::{
 
 const NAME: &str = "kperf-host";
 
-/// JSON. It holds credentials.
+/// Returns the kubeconfig as JSON. It contains credentials.
 pub fn as_kubeconfig(config: &Config) -> serde_json::Result<String> {
     let authorities = config.root_cert.iter().flatten();
     let authorities: String = authorities.map(|der| pem(der)).collect();
@@ -53,7 +53,7 @@ pub fn as_kubeconfig(config: &Config) -> serde_json::Result<String> {
     })
 }
 
-/// Changes the paths among the settings of a user. A program without a slash is looked up in `PATH`.
+/// Rewrites the file paths in a user's settings. Skips a command without a slash, which is looked up in `PATH`.
 pub(crate) fn change_paths(user: &mut AuthInfo, change: impl Fn(&str) -> String) {
     let program = user.exec.as_mut().and_then(|exec| exec.command.as_mut());
     let files = [
@@ -67,7 +67,7 @@ pub(crate) fn change_paths(user: &mut AuthInfo, change: impl Fn(&str) -> String)
     }
 }
 
-/// The path as it holds in a kubeconfig of another folder.
+/// Makes the path absolute, so that it stays valid in a kubeconfig in another directory.
 fn absolute(path: &str) -> String {
     let whole = std::path::absolute(path).unwrap_or_else(|_| path.into());
     whole.to_string_lossy().into_owned()

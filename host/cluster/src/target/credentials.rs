@@ -1,8 +1,9 @@
-//! Headers that authorise requests, kept fresh.
+//! Builds the authentication headers of requests, and refreshes them.
 //!
-//! Input: a [`kube::Config`]. Output: a [`HeaderProvider`]. Tokens of files and plugins are renewed, in time and after a
-//! 401 as client-go does, by a thread of their own that ends with the provider; reading headers takes a lock and clones,
-//! no more. When a renewal fails the last credentials stay and the failure is logged: the server decides.
+//! Converts a [`kube::Config`] to a [`HeaderProvider`]. As in client-go, tokens from files and exec credential plugins
+//! are refreshed before they expire and after a 401. A dedicated thread does this and ends with the provider, so
+//! reading the headers only takes a lock and a clone. If a refresh fails, the failure is logged and the previous
+//! credentials stay in use; the server decides whether they are still valid.
 
 mod rotating;
 
@@ -20,7 +21,7 @@ use tower::{BoxError, Layer, Service, ServiceExt, util::BoxCloneService};
 
 use crate::target::{error::TargetError, identity::Identity, loaded::Loaded, secrets};
 
-/// Headers of every request, and where the client certificate comes from.
+/// Returns the provider of the request headers, and the source of the client certificate.
 pub(crate) async fn build(
     loaded: &Loaded,
     encrypted: bool,
@@ -32,8 +33,8 @@ pub(crate) async fn build(
         // Like kubectl, never send credentials in clear text.
         return Ok((Arc::new(fixed), Identity::FromFiles));
     }
-    // As in kubectl, a token file wins over a token as long as it can be read. It is read here, as kube keeps the newline
-    // that most files end with.
+    // As in kubectl, a readable token file takes precedence over a token. The file is read here because kube does not
+    // strip the trailing newline that most files have.
     if let Some(path) = &info.token_file
         && info.auth_provider.is_none()
         && !(info.username.is_some() && info.password.is_some())
@@ -56,7 +57,7 @@ pub(crate) async fn build(
     // kube blocks while a plugin runs.
     let opened = tokio::task::spawn_blocking(move || open(&config))
         .await
-        // kube's layer panics over a token without expiry that is no header value.
+        // kube's auth layer panics if a token without an expiry is not a valid header value.
         .map_err(|_| failed(info, origin, UNSENDABLE.into()))?;
     let opened = opened.map_err(|error| match error {
         kube::Error::Auth(error) => described(info, origin, &error),
@@ -89,8 +90,8 @@ pub(crate) async fn build(
     ))
 }
 
-/// The service that adds the header `authorization`; `None` if the user has no such credentials. Runs the exec plugin,
-/// if there is one.
+/// Builds the service that adds the `authorization` header, or returns `None` if the user has no such credentials. Runs
+/// the exec credential plugin, if there is one.
 fn open(config: &kube::Config) -> Result<Option<Asked>, kube::Error> {
     let layer = config.auth_layer()?;
     Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
@@ -101,7 +102,7 @@ const NO_TOKEN: &str = "the plugin gave no token";
 
 type Asked = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
-/// Answers every request with the headers that kube's layers put on it.
+/// Returns a service that responds with the headers that kube's layers added to the request.
 fn echo() -> Asked {
     BoxCloneService::new(tower::service_fn(|request: Request<Body>| {
         let mut answer = Response::new(());
@@ -129,7 +130,7 @@ async fn ask(service: &mut Asked) -> Result<HeaderValue, BoxError> {
     Ok(value)
 }
 
-/// The `impersonate-*` headers of `as`, `as-groups`, `as-uid` and `as-user-extra`.
+/// Returns the `impersonate-*` headers for `as`, `as-groups`, `as-uid` and `as-user-extra`.
 async fn impersonation(loaded: &Loaded) -> Result<HeaderMap, TargetError> {
     let unusable = |reason: String| TargetError::setting(&loaded.user_origin, "as", reason);
     let layer = loaded
@@ -141,10 +142,10 @@ async fn impersonation(loaded: &Loaded) -> Result<HeaderMap, TargetError> {
         .map_err(|error| unusable(error.to_string()))
 }
 
-/// Credentials that kube gets: exec plugins and authentication providers.
+/// Credentials that kube obtains from exec credential plugins and auth providers.
 struct FromKube {
     service: Asked,
-    /// Made at the first renewal, which most runs never need.
+    /// Created on the first refresh, which most runs never need.
     runtime: Option<tokio::runtime::Runtime>,
     config: kube::Config,
     origin: String,
@@ -163,8 +164,8 @@ impl Rotate for FromKube {
         };
         let info = &self.config.auth_info;
         let renewed = runtime.block_on(async {
-            // kube runs a plugin again only when its token is about to expire, so begin anew. An authentication
-            // provider's own state is newer than the configuration.
+            // kube reruns a plugin only when its token is about to expire, so rebuild the service. Do not rebuild it
+            // for an auth provider, whose state is newer than the configuration.
             if is_refused && info.exec.is_some() {
                 let config = self.config.clone();
                 let opened = tokio::task::spawn_blocking(move || open(&config)).await;
@@ -204,7 +205,8 @@ fn failed(info: &AuthInfo, origin: &str, reason: String) -> TargetError {
     }
 }
 
-/// Messages of our own for kube's errors, whose texts may quote arguments, environment and output of a plugin.
+/// Converts a kube error to our own message, because kube's messages may quote a plugin's arguments, environment and
+/// output.
 fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
     let setting = |key: &str, reason: &str| TargetError::setting(origin, key, reason);
     let reason = match error {
@@ -250,7 +252,7 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             "gave a token that expires and then none to replace it".into()
         }
         AuthError::AuthExec(message) if info.exec.is_none() => {
-            // kube's messages about a provider, except for those that quote its output.
+            // Use kube's messages about a provider, except those that quote its output.
             if message.starts_with("Failed to query") || message.starts_with("Target") {
                 "its command did not print the expected token".into()
             } else {
@@ -269,7 +271,7 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
     failed(info, origin, reason)
 }
 
-/// The last lines of a plugin's output, which tell why it failed.
+/// Returns the last lines of a plugin's output, which usually contain the cause of the failure.
 fn tail(text: &str) -> String {
     const LINES: usize = 3;
     const CHARS: usize = 400;

@@ -1,4 +1,4 @@
-//! TCP connections for HTTP clients, through a proxy where there is one. TLS comes on top.
+//! A TCP connector for HTTP clients, with optional proxy support. TLS is layered on top.
 
 use std::{
     error::Error as _,
@@ -21,9 +21,9 @@ use crate::target::{
     proxy::{authority, bare, choose},
 };
 
-/// Idle time after which the kernel asks whether the peer of a silent connection is still there, as in Go's client.
+/// Idle time before the kernel sends TCP keepalive probes, as in Go's client.
 const ASK_AFTER: Duration = Duration::from_secs(30);
-/// A connection is lost if the peer acknowledges nothing for so long. Linux itself would wait for a quarter of an hour.
+/// A connection fails if the peer acknowledges nothing for this long. The Linux default is about 15 minutes.
 #[cfg(target_os = "linux")]
 const LOST_AFTER: Duration = Duration::from_secs(45);
 
@@ -42,12 +42,12 @@ enum Proxies {
 }
 
 impl Dial {
-    /// For one server, whose proxy is known.
+    /// Creates a dialer for a single server whose proxy is known.
     pub(crate) fn through(proxy: Option<Proxy>, within: Duration) -> Self {
         Self::new(proxy.map_or(Proxies::Never, Proxies::Always), within)
     }
 
-    /// For servers beside clusters. Only https goes through the proxy that the environment names.
+    /// Creates a dialer for servers other than API servers. Only https URLs use the proxy from the environment.
     pub fn by_environment(within: Duration) -> Self {
         let environment = Environment::beside_clusters();
         Self::new(Proxies::OfEnvironment(Arc::new(environment)), within)
@@ -55,7 +55,7 @@ impl Dial {
 
     fn new(proxies: Proxies, within: Duration) -> Self {
         let mut direct = HttpConnector::new();
-        // TLS is added to the connection, so https URLs must be allowed here.
+        // TLS is layered on top of the connection, so https URLs must be allowed here.
         direct.enforce_http(false);
         direct.set_nodelay(true);
         // A firewall that drops packets sends no error.

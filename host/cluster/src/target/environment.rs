@@ -1,4 +1,4 @@
-//! What decides about targets in the surroundings of this process.
+//! The parts of the process environment that affect target resolution.
 
 use std::{
     env,
@@ -7,10 +7,10 @@ use std::{
     path::PathBuf,
 };
 
-/// Folder of a pod's mounted credentials.
+/// The directory in which a pod's service account credentials are mounted.
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-/// No `Debug`: a proxy's URL may hold a password.
+/// Does not implement `Debug`, because a proxy URL may contain a password.
 #[derive(Clone, Default)]
 pub struct Environment {
     /// `KUBECONFIG`: a list of files.
@@ -21,10 +21,10 @@ pub struct Environment {
     pub service_account: PathBuf,
     pub https_proxy: Option<String>,
     pub http_proxy: Option<String>,
-    /// For servers other than those of clusters; kubectl does not read it.
+    /// Used only for servers other than API servers, because kubectl ignores it.
     pub all_proxy: Option<String>,
     pub no_proxy: Option<String>,
-    /// True if a credential plugin can reach the user.
+    /// Whether a credential plugin can interact with the user.
     pub has_terminal: bool,
 }
 
@@ -40,16 +40,15 @@ impl Environment {
             http_proxy: text("HTTP_PROXY").or_else(|| text("http_proxy")),
             all_proxy: None,
             no_proxy: text("NO_PROXY").or_else(|| text("no_proxy")),
-            // kube hides what a plugin writes to standard error, such as the code for a login, unless the plugin may ask
-            // the user.
+            // kube hides a plugin's stderr, such as a login code, unless the plugin is interactive.
             has_terminal: stdin().is_terminal() || stderr().is_terminal(),
         }
     }
 
-    /// The environment for registries, Prometheus and exporters.
+    /// Returns the environment for registries, Prometheus and exporters.
     pub(super) fn beside_clusters() -> Self {
-        // Many write https:// before the address of a proxy that speaks plain HTTP. With a password the URL stays as it
-        // is, and is refused: the password was meant to be encrypted.
+        // Users often write https:// for a proxy that speaks plain HTTP. A URL with a password is left unchanged and is
+        // rejected later, because the password was meant to be encrypted.
         let plain = |url: String| match url.strip_prefix("https://") {
             Some(address) if !address.contains('@') => format!("http://{address}"),
             _ => url,
@@ -63,7 +62,7 @@ impl Environment {
         }
     }
 
-    /// Without empty names.
+    /// Returns the paths in `KUBECONFIG`, skipping empty entries.
     pub(crate) fn kubeconfig_files(&self) -> Vec<PathBuf> {
         self.kubeconfig
             .iter()

@@ -1,5 +1,5 @@
-//! Why there is no target. Each message names where the setting stands and what to do next; none repeats
-//! a value that may be secret.
+//! Errors from resolving a target. Each message names the location of the setting and the next step. Messages never
+//! include a value that may be secret.
 
 use std::path::PathBuf;
 
@@ -9,12 +9,12 @@ pub enum TargetError {
         "no cluster given: {looked}. Pass --kubeconfig FILE, set KUBECONFIG, or pass --server URL; --sim needs no cluster"
     )]
     NoTarget {
-        /// What was looked for and not found.
+        /// The locations that were searched.
         looked: String,
     },
     #[error("{origin}: cannot read {}: {source}", path.display())]
     Read {
-        /// What asked for the file.
+        /// The setting that refers to the file.
         origin: String,
         path: PathBuf,
         source: std::io::Error,
@@ -26,16 +26,16 @@ pub enum TargetError {
     )]
     Parse {
         path: PathBuf,
-        /// Line and column, from 1.
+        /// Line and column, 1-based.
         position: Option<(u64, u64)>,
-        /// The kind of mistake, never the text itself.
+        /// The kind of error, without any of the file's content.
         reason: String,
     },
     #[error("{origin}: current-context is not set; pass --context NAME ({available})")]
     NoCurrentContext { origin: String, available: String },
     #[error("{origin}: {kind} {name:?} does not exist; there is {available}")]
     Unknown {
-        /// The kubeconfig, and the context that names it.
+        /// The kubeconfig, and the context that refers to the name.
         origin: String,
         /// `context` or `cluster`.
         kind: &'static str,
@@ -48,7 +48,7 @@ pub enum TargetError {
         origin: String,
         /// The key as it is spelt in a kubeconfig, or the flag.
         key: String,
-        /// What is wrong and what to do.
+        /// The problem and how to fix it.
         reason: String,
     },
     #[error("{origin}: exec: {command}: {reason}")]

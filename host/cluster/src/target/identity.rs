@@ -1,7 +1,8 @@
-//! The client certificate of a target: the user's own, or a plugin's, renewed before it ends.
+//! The client certificate of a target: either from the kubeconfig, or from an exec credential plugin and renewed before
+//! it expires.
 //!
-//! Servers are less strict about certificates than the TLS library: some clusters still make them of version 1. So the
-//! library is only asked to sign.
+//! API servers are less strict about certificates than the TLS library: some clusters still issue X.509 version 1
+//! certificates. The library is therefore only used for signing.
 
 use std::{
     fmt,
@@ -22,14 +23,14 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject as _};
 
-/// Shortest and longest pause before a certificate is renewed.
+/// Minimum and maximum delay before a certificate is renewed.
 const PAUSE: (Duration, Duration) = (Duration::from_millis(500), Duration::from_secs(600));
 
-/// Where the client certificate comes from, if there is one.
+/// The source of the client certificate, if there is one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Identity {
     FromFiles,
-    /// The exec plugin, which is run again when TLS is set up.
+    /// The exec credential plugin, which is run again when TLS is set up.
     FromPlugin,
 }
 
@@ -46,7 +47,7 @@ pub(crate) fn of_pem(
          ECDSA P-256 key"
     })?;
     let identity = CertifiedKey::new(chain, key);
-    // Of some certificates it is not known whether the key belongs to them.
+    // For some certificates it cannot be determined whether the key matches, so only a definite mismatch is rejected.
     if let Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) =
         identity.keys_match()
     {
@@ -55,7 +56,8 @@ pub(crate) fn of_pem(
     Ok(Arc::new(SingleCertAndKey::from(identity)))
 }
 
-/// The certificate of the user's plugin, renewed before it ends. `None` if the plugin gives none.
+/// Returns the certificate from the user's exec credential plugin, renewed before it expires. `None` if the plugin
+/// returns no certificate.
 pub(crate) fn of_plugin(
     config: &kube::Config,
 ) -> Result<Option<Arc<dyn ResolvesClientCert>>, kube::Error> {
@@ -74,7 +76,7 @@ pub(crate) fn of_plugin(
             if dropped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
-            // Long before the end the plugin may still give the same certificate.
+            // Long before expiry, the plugin may still return the same certificate.
             match ask(&config) {
                 Ok(next) => {
                     end = end_of(&next).unwrap_or(end);
@@ -95,7 +97,6 @@ pub(crate) fn of_plugin(
     })))
 }
 
-/// Runs the plugin.
 fn ask(config: &kube::Config) -> Result<Arc<dyn ResolvesClientCert>, kube::Error> {
     Ok(config.rustls_client_config()?.client_auth_cert_resolver)
 }
@@ -136,7 +137,7 @@ fn end_of(identity: &Arc<dyn ResolvesClientCert>) -> Option<SystemTime> {
     not_after(key.cert.first()?)
 }
 
-/// The end of a certificate's validity (RFC 5280, §4.1).
+/// Returns the end of a certificate's validity period (RFC 5280, §4.1).
 fn not_after(certificate: &[u8]) -> Option<SystemTime> {
     const VERSION: u8 = 0xa0;
     let (_, certificate, _) = element(certificate)?;
@@ -153,7 +154,7 @@ fn not_after(certificate: &[u8]) -> Option<SystemTime> {
     let (_, _, end) = element(validity)?;
     let (_, text, _) = element(end)?;
     let text = std::str::from_utf8(text).ok()?.strip_suffix('Z')?;
-    // Two digits stand for a year from 1950 to 2049.
+    // A two-digit year is in the range 1950 to 2049.
     let text = match text.len() {
         12 if text < "5" => format!("20{text}"),
         12 => format!("19{text}"),
@@ -164,7 +165,7 @@ fn not_after(certificate: &[u8]) -> Option<SystemTime> {
     Some(end.timestamp().into())
 }
 
-/// Tag and content of a DER element, and what follows it.
+/// Splits the first DER element into its tag and content, and returns the remaining bytes too.
 fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
     let (&tag, rest) = der.split_first()?;
     let (&first, mut rest) = rest.split_first()?;

@@ -1,4 +1,4 @@
-//! The service account of the pod this process runs in.
+//! In-cluster configuration: the service account of the pod that this process runs in.
 
 use std::net::Ipv6Addr;
 
@@ -30,7 +30,7 @@ pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
     let authority = environment.service_account.join("ca.crt");
     let file = authority.to_string_lossy();
     config.root_cert = tls::certificates(&origin, ("", None), ("ca.crt", Some(&file)))?;
-    // With the file's path kube follows the rotation of the authority.
+    // Given the path of the file, kube reloads the CA when it is rotated.
     config.root_cert_file = Some(authority);
     let token = environment.service_account.join("token");
     config.auth_info.token_file = Some(token.display().to_string());

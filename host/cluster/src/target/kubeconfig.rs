@@ -1,6 +1,6 @@
-//! From kubeconfig files to a [`kube::Config`], as kubectl does: missing files of `KUBECONFIG` are skipped, the first file
-//! that defines a name wins, and only the context, cluster and user that are chosen must be usable. Messages name file,
-//! context, user and key.
+//! Builds a [`kube::Config`] from kubeconfig files, following kubectl's rules: missing files in `KUBECONFIG` are
+//! skipped, the first file that defines a name wins, and only the selected context, cluster and user must be valid.
+//! Errors name the file, context, user and key.
 
 use std::{
     io,
@@ -23,7 +23,7 @@ use crate::target::{
     settings::{check_cluster, check_user},
 };
 
-/// A kubeconfig, of whose parts nothing is known but their names.
+/// A kubeconfig in which only the names of the contexts, clusters and users have been parsed.
 #[derive(Clone, Default, Deserialize)]
 #[serde(default, rename_all = "kebab-case")]
 pub struct Kubeconfig {
@@ -37,7 +37,7 @@ pub struct Kubeconfig {
 struct Part {
     #[serde(default)]
     name: String,
-    /// The settings stand below `context`, `cluster` or `user`.
+    /// The settings are nested under the key `context`, `cluster` or `user`.
     #[serde(flatten)]
     fields: Value,
 }
@@ -52,11 +52,11 @@ impl Kubeconfig {
     }
 }
 
-/// The settings of a context, cluster or user, and where they stand.
+/// The settings of a context, cluster or user, and their location.
 struct Found<'f> {
     path: &'f Path,
     settings: &'f Value,
-    /// File, context, and the part itself.
+    /// The file, the context and the entry, for error messages.
     origin: String,
 }
 
@@ -73,7 +73,7 @@ impl Found<'_> {
         })
     }
 
-    /// Paths in a kubeconfig begin in its folder.
+    /// Resolves a path relative to the directory of the kubeconfig.
     fn beside(&self, path: &str) -> String {
         let folder = self.path.parent().unwrap_or(Path::new(""));
         folder.join(path).to_string_lossy().into_owned()
@@ -98,7 +98,7 @@ pub(crate) fn pick(
     let Some(context_name) = chosen else {
         return Err(TargetError::NoCurrentContext {
             origin: names,
-            // Quoted for a shell: users paste a name behind `--context`.
+            // Shell-quoted, because users paste a name after `--context`.
             available: available(files, "context", |name| kperf_text::word(name)),
         });
     };
@@ -123,7 +123,7 @@ pub(crate) fn pick(
             Ok(found) => {
                 user = found.read()?;
                 change_paths(&mut user, |path| found.beside(path));
-                // Plugins must not see credentials that are left out, either.
+                // Register the secrets before unused credentials are dropped: plugins must not see those either.
                 secrets::note_user(&user);
                 check_user(&mut user, &found.origin)?;
                 user_origin = found.origin;
@@ -132,7 +132,7 @@ pub(crate) fn pick(
                     user_name.push_str(&format!(" impersonating {other:?}"));
                 }
             }
-            // kubectl, too, goes on without the user.
+            // kubectl also continues without the user.
             Err(_) => warnings.push(format!(
                 "{user_origin}: user {:?}: there is no such user; requests are anonymous",
                 text("user")
@@ -156,7 +156,7 @@ pub(crate) fn pick(
     })
 }
 
-/// The first file that defines a name wins. `context` is the chosen one, for messages.
+/// Finds an entry; the first file that defines the name wins. `context` is the selected context, for messages.
 fn find<'f>(
     files: &'f [(PathBuf, Kubeconfig)],
     kind: &'static str,
@@ -181,7 +181,7 @@ fn find<'f>(
     })
 }
 
-/// All names of a kind.
+/// Lists the names of all entries of a kind.
 fn available(
     files: &[(PathBuf, Kubeconfig)],
     kind: &str,
@@ -201,7 +201,8 @@ fn available(
     }
 }
 
-/// Without a proxy: kube takes one from the environment, too, but not as Go does; see [`crate::target::proxy`].
+/// Builds the configuration without a proxy. kube reads proxy variables differently from Go; see
+/// [`crate::target::proxy`].
 fn config_of(
     cluster: &Cluster,
     authorities: Option<Vec<Vec<u8>>>,
@@ -260,13 +261,13 @@ fn paths(environment: &Environment, path: Option<&Path>) -> Result<Vec<PathBuf>,
     Ok(present)
 }
 
-/// Parses a kubeconfig that is not in a file.
+/// Parses a kubeconfig that does not come from a file.
 pub(crate) fn parse(text: &str) -> Result<Kubeconfig, TargetError> {
     parse_of(Path::new("kubeconfig"), text)
 }
 
 fn parse_of(path: &Path, text: &str) -> Result<Kubeconfig, TargetError> {
-    // The parsers' own messages quote the file, and with it perhaps a key or a token.
+    // The parsers' own messages quote the file content, which may include a key or a token.
     let invalid = |position, reason: String| TargetError::Parse {
         path: path.to_owned(),
         position,
@@ -294,12 +295,13 @@ fn parse_of(path: &Path, text: &str) -> Result<Kubeconfig, TargetError> {
     Ok(all)
 }
 
-/// For Go, null is a value that is not there. No setting of a kubeconfig is a number, so digits are text.
+/// Normalises a document to match Go's decoder: null means absent, and integers become strings because no kubeconfig
+/// setting is a number.
 fn as_go_reads(value: Value) -> Value {
     match value {
         Value::Object(fields) => {
             let fields = fields.into_iter();
-            // Login programs get an extension as it is.
+            // Extensions are passed to exec credential plugins unchanged.
             let fields = fields.map(|(key, value)| match key == "extension" {
                 true => (key, value),
                 false => (key, as_go_reads(value)),
@@ -311,7 +313,7 @@ fn as_go_reads(value: Value) -> Value {
             let items = items.into_iter().map(as_go_reads);
             items.filter(|item| !item.is_null()).collect()
         }
-        // A float would lose digits, so it stays one and is refused, as by kubectl.
+        // Converting a float would lose digits, so it stays a float and is rejected, as in kubectl.
         Value::Number(number) if !number.is_f64() => Value::String(number.to_string()),
         other => other,
     }

@@ -1,16 +1,16 @@
-//! What a source says, before anything is built from it.
+//! The settings read from a target source, before TLS, proxy and credentials are set up.
 
 pub(crate) struct Loaded {
     pub(crate) description: String,
     /// `None` without a kubeconfig.
     pub(crate) context: Option<String>,
-    /// Who sends the requests, in words. Holds no secrets.
+    /// A description of the user who sends the requests. Contains no secrets.
     pub(crate) user: String,
-    /// Without proxy.
+    /// The proxy is not set yet.
     pub(crate) config: kube::Config,
-    /// Begins messages about the server.
+    /// Prefix for messages about the server.
     pub(crate) cluster_origin: String,
-    /// Begins messages about credentials.
+    /// Prefix for messages about credentials.
     pub(crate) user_origin: String,
     /// The cluster's `proxy-url`.
     pub(crate) proxy_url: Option<String>,

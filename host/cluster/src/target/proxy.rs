@@ -1,5 +1,6 @@
-//! Which proxy to dial through: the cluster's `proxy-url`, else that of the environment as Go reads it
-//! (golang.org/x/net/http/httpproxy): `HTTPS_PROXY` or `HTTP_PROXY` by scheme, `NO_PROXY`, never for loopback.
+//! Proxy selection: the cluster's `proxy-url`, or else the environment variables as Go interprets them
+//! (golang.org/x/net/http/httpproxy): `HTTPS_PROXY` or `HTTP_PROXY` depending on the scheme, and `NO_PROXY`. Loopback
+//! addresses bypass a proxy from the environment.
 
 use std::net::IpAddr;
 
@@ -10,7 +11,7 @@ use kperf_load::plan::{Proxy, ProxyKind};
 
 use crate::target::{environment::Environment, error::TargetError, secrets, server::complete_url};
 
-/// The proxy for `server`, and its URL for kube's own client.
+/// Returns the proxy for `server`, and the proxy's URL for kube's own client.
 pub(crate) fn choose(
     environment: &Environment,
     proxy_url: Option<&str>,
@@ -28,7 +29,7 @@ pub(crate) fn choose(
     let proxy = matcher.intercept(server).and_then(|found| of(&found));
     let full = complete_url(url, "http").parse();
     let (Some(proxy), Ok::<Uri, _>(full)) = (proxy, full) else {
-        // The message does not repeat the value, which may hold a password.
+        // The message omits the value, which may contain a password.
         return Err(TargetError::Setting {
             origin: origin.into(),
             key: key.into(),
@@ -42,7 +43,7 @@ pub(crate) fn choose(
     Ok(Some((proxy, full)))
 }
 
-/// Variable and URL of the proxy that the environment names for `server`.
+/// Returns the name and value of the proxy variable that applies to `server`.
 fn of_environment<'a>(
     environment: &'a Environment,
     server: &Uri,
@@ -62,7 +63,7 @@ fn of_environment<'a>(
     (!is_loopback(host) && !is_excepted(exceptions, host, port)).then_some(found)
 }
 
-/// True if `NO_PROXY` names the server: `*`, a range of addresses, or an address or domain, each with or without a port.
+/// True if `NO_PROXY` matches the server. An entry is `*`, a CIDR range, or an address or domain with an optional port.
 fn is_excepted(exceptions: &str, host: &str, port: u16) -> bool {
     let host = host.to_ascii_lowercase();
     let address = host.parse::<IpAddr>().ok();
@@ -85,7 +86,7 @@ fn is_excepted(exceptions: &str, host: &str, port: u16) -> bool {
         if let Some(address) = address {
             return name.parse() == Ok(address);
         }
-        // `.example.com` and `*.example.com` do not cover `example.com` itself.
+        // `.example.com` and `*.example.com` do not match `example.com` itself.
         match name.strip_prefix('*').unwrap_or(name).strip_prefix('.') {
             Some(domain) => is_below(&host, domain),
             None => host == name || is_below(&host, name),
@@ -119,7 +120,7 @@ fn of(intercept: &Intercept) -> Option<Proxy> {
     })
 }
 
-/// `HOST:PORT` as in a URL, with brackets around an IPv6 address.
+/// Formats `HOST:PORT` as in a URL, with brackets around an IPv6 address.
 pub(crate) fn authority(host: &str, port: u16) -> String {
     if host.contains(':') {
         format!("[{host}]:{port}")
@@ -128,12 +129,12 @@ pub(crate) fn authority(host: &str, port: u16) -> String {
     }
 }
 
-/// Without the brackets of an IPv6 address.
+/// Removes the brackets around an IPv6 address.
 pub(crate) fn bare(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }
 
-/// True if the host is this machine, for which no proxy is used.
+/// True if the host is `localhost` or a loopback address, for which no proxy is used.
 pub fn is_loopback(host: &str) -> bool {
     let host = bare(host);
     host.eq_ignore_ascii_case("localhost")

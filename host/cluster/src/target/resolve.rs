@@ -1,4 +1,4 @@
-//! From a source to a target.
+//! Resolves a target source into a target: address, TLS, proxy and credentials.
 
 use std::{fmt, sync::Arc};
 
@@ -11,16 +11,16 @@ use crate::target::{
 
 pub struct ResolvedTarget {
     pub target: Target,
-    /// For people: `context "dev" of /home/me/.kube/config`.
+    /// Human-readable description: `context "dev" of /home/me/.kube/config`.
     pub description: String,
-    /// Namespace of the context; `default` if it has none.
+    /// The namespace of the context; `default` if it has none.
     pub namespace: String,
     pub warnings: Vec<String>,
-    /// The same target for programs that are given a kubeconfig.
+    /// The same target as a kube configuration, for programs that need a kubeconfig.
     pub config: kube::Config,
 }
 
-// kube's own output shows the environment of exec plugins.
+// kube's own `Debug` output includes the environment variables of exec credential plugins.
 impl fmt::Debug for ResolvedTarget {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
@@ -33,7 +33,7 @@ impl fmt::Debug for ResolvedTarget {
     }
 }
 
-/// A target whose settings have been read. No credential plugin has run, and no server was contacted.
+/// A target whose settings have been read. No credential plugin has run, and no server has been contacted.
 pub struct LoadedTarget {
     environment: Environment,
     loaded: Loaded,
@@ -43,7 +43,7 @@ impl LoadedTarget {
     pub fn load(source: &TargetSource) -> Result<Self, TargetError> {
         let environment = Environment::of_process();
         let loaded = load(&environment, source)?;
-        // Rejects a URL with credentials, so that `summary` cannot show them.
+        // Rejects a URL with credentials, so that `summary` cannot print them.
         Address::of(&loaded)?;
         Ok(Self {
             environment,
@@ -65,18 +65,18 @@ impl LoadedTarget {
         format!("context {context}, server {server}, user {user}")
     }
 
-    /// As [`resolve`].
+    /// See [`resolve`].
     pub async fn resolve(self) -> Result<ResolvedTarget, TargetError> {
         resolve_loaded(&self.environment, self.loaded).await
     }
 }
 
-/// Runs the exec plugin, if the user has one. Needs a tokio runtime.
+/// Resolves a target. Runs the user's exec credential plugin, if there is one. Requires a tokio runtime.
 pub async fn resolve(source: &TargetSource) -> Result<ResolvedTarget, TargetError> {
     resolve_in(&Environment::of_process(), source).await
 }
 
-/// Says which server and which user. Runs no plugin.
+/// Returns the server and user settings without running a credential plugin.
 pub fn kube_config(source: &TargetSource) -> Result<kube::Config, TargetError> {
     let environment = Environment::of_process();
     let loaded = load(&environment, source)?;
@@ -146,7 +146,7 @@ async fn resolve_loaded(
     })
 }
 
-/// The URL of a server in parts.
+/// The components of a server URL.
 struct Address {
     encrypted: bool,
     host: String,
@@ -182,7 +182,7 @@ impl Address {
             .filter(|host| !host.is_empty())
             .ok_or_else(|| invalid("names no host"))?
             .to_owned();
-        // An unusable port must not become the default port.
+        // An invalid port must not fall back to the default port.
         let port = match url.port() {
             None if url.authority().is_some_and(|a| a.as_str().ends_with(':')) => {
                 return Err(invalid("has an empty port"));

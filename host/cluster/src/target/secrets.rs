@@ -1,7 +1,7 @@
-//! Credentials of this run, and the files that hold them.
+//! Registry of this run's credentials and of the files that contain them.
 //!
-//! Code that reads a secret notes it here. A plugin that did not come with kperf-host is given none of them, whichever
-//! file of the user it reads.
+//! Code that reads a secret registers it here. A third-party plugin never receives a registered secret, whichever of
+//! the user's files it reads.
 
 use std::{
     fs::{self, Metadata},
@@ -20,12 +20,13 @@ use secrecy::{ExposeSecret as _, SecretString};
 
 use crate::target::tls;
 
-/// Most secrets kept under one name. A long run gets a new token every few minutes, and earlier ones have ended.
+/// Maximum number of secrets stored under one name. A long run gets a new token every few minutes, and the earlier
+/// tokens have expired.
 const MOST_OF_A_NAME: usize = 8;
-/// Bytes of a private key that are searched for: the first line of its PEM file. Keys of one kind have up to 38 bytes in
-/// common.
+/// Length of the private key prefix that is searched for: the first line of the key's PEM file. Keys of the same type
+/// share up to 38 bytes.
 const KEY_BYTES: usize = 48;
-/// Settings of `auth-provider` in a kubeconfig that are secrets.
+/// The `auth-provider` settings in a kubeconfig that are secrets.
 const OF_PROVIDERS: [&str; 4] = ["access-token", "id-token", "refresh-token", "client-secret"];
 
 const TOKEN: &str = "the token for the API server";
@@ -45,12 +46,13 @@ struct Noted {
 
 static NOTED: LazyLock<Mutex<Noted>> = LazyLock::new(Mutex::default);
 
-/// All secrets noted so far. The same `Arc` comes back until there is another secret.
+/// Returns all secrets registered so far. The same `Arc` is returned until another secret is registered.
 pub fn noted() -> Arc<Vec<Secret>> {
     Arc::clone(&NOTED.lock().texts)
 }
 
-/// Name of a file that holds a secret, by whichever path or link it was opened; `None` for other files.
+/// Returns the registered name of a file that contains a secret, whichever path or link it was opened through. `None`
+/// for other files.
 pub fn name_of_file(file: &Metadata) -> Option<&'static str> {
     let is_same = |path: &Path| {
         let found = fs::metadata(path);
@@ -89,7 +91,7 @@ pub fn note(name: &str, secret: &str) {
     *texts = Arc::new(all);
 }
 
-/// Notes the password of `USER:PASSWORD`, also percent-decoded, as it may come from a URL.
+/// Registers the password in `USER:PASSWORD`, and also its percent-decoded form, because it may come from a URL.
 pub fn note_account(name: &str, account: &str) {
     let Some((_, password)) = account.trim().split_once(':') else {
         return;
@@ -98,7 +100,7 @@ pub fn note_account(name: &str, account: &str) {
     note(name, &percent_decode_str(password).decode_utf8_lossy());
 }
 
-/// Notes the token of a header `authorization`.
+/// Registers the bearer token in an `authorization` header.
 pub(crate) fn note_header(value: &HeaderValue) {
     let value = value.to_str().unwrap_or_default();
     if let Some(token) = value.strip_prefix("Bearer ") {
@@ -138,7 +140,8 @@ pub(crate) fn note_user(user: &AuthInfo) {
         .iter()
         .flat_map(|provider| &provider.config);
     for (_, secret) in provider.filter(|(key, _)| OF_PROVIDERS.contains(&key.as_str())) {
-        // Under another name than tokens, which are renewed all the time: only the last few of each name are kept.
+        // Use a different name from tokens, which are renewed often: only the most recent secrets of each name are
+        // stored.
         note("a secret of the login for the API server", secret);
     }
     let key = match (&user.client_key_data, &user.client_key) {

@@ -1,4 +1,4 @@
-//! A server given by flags: `--server URL` with token, authority and client certificate.
+//! A server specified by flags: `--server URL` with a token, CA and client certificate.
 
 use std::path::PathBuf;
 
@@ -6,17 +6,17 @@ use http::Uri;
 
 use crate::target::{error::TargetError, loaded::Loaded, settings::check_user, tls};
 
-/// No `Debug`: the token is a secret, and the URL may hold a password.
+/// Does not implement `Debug`: the token is a secret, and the URL may contain a password.
 #[derive(Clone, Default)]
 pub struct ServerFlags {
-    /// `https` if it has no scheme.
+    /// The scheme defaults to `https`.
     pub url: String,
     pub token: Option<String>,
-    /// Holds a bearer token; read again while it is used.
+    /// A file that contains a bearer token. It is re-read during the run.
     pub token_file: Option<PathBuf>,
-    /// PEM of the authorities to trust; `None` = those of the system.
+    /// A PEM file with the CA certificates to trust. `None` uses the system's root certificates.
     pub ca_file: Option<PathBuf>,
-    /// PEM, as is the key.
+    /// A PEM file, like the key.
     pub client_certificate: Option<PathBuf>,
     pub client_key: Option<PathBuf>,
     pub insecure_skip_tls_verify: bool,
@@ -80,7 +80,7 @@ pub(crate) fn complete_url(url: &str, scheme: &str) -> String {
     }
 }
 
-/// For messages, as a URL may hold a password.
+/// Removes the userinfo, which may contain a password, so that the URL can be printed.
 pub(crate) fn without_userinfo(url: &str) -> String {
     let (scheme, rest) = url.split_once("://").unwrap_or(("", url));
     let end = rest.find('/').unwrap_or(rest.len());

@@ -1,4 +1,4 @@
-//! Checks settings of clusters and users, so that errors name file, context and key.
+//! Validates cluster and user settings, so that errors name the file, context and key.
 
 use http::HeaderValue;
 use kube::config::{AuthInfo, Cluster, ExecConfig, ExecInteractiveMode};
@@ -12,7 +12,7 @@ use crate::target::{
 pub(super) const NO_HEADER: &str =
     "cannot be sent as a header; it holds a line break or another control character";
 
-/// Returns the certificate authorities, if the cluster has its own.
+/// Validates a cluster, and returns its CA certificates if it specifies any.
 pub(crate) fn check_cluster(
     cluster: &mut Cluster,
     origin: &str,
@@ -27,7 +27,7 @@ pub(crate) fn check_cluster(
     ] {
         unset_if_empty(field);
     }
-    // Go's decoder skips line breaks, and many files have them; kube's does not.
+    // Go's base64 decoder skips line breaks, which many files contain; kube's decoder does not.
     if let Some(data) = &mut cluster.certificate_authority_data {
         data.retain(|c| !c.is_whitespace());
     }
@@ -54,7 +54,7 @@ pub(crate) fn check_cluster(
     Ok(authorities)
 }
 
-/// Checks settings that kube would leave out without a word, or complain about without naming them.
+/// Validates the settings that kube would silently ignore, or reject without naming them.
 pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), TargetError> {
     for field in [
         &mut info.client_certificate,
@@ -76,7 +76,7 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
         ("client-certificate", info.client_certificate.as_deref()),
     )?;
     if certificate.is_none() {
-        // kubectl does not read a key without a certificate.
+        // kubectl ignores a key without a certificate.
         (info.client_key, info.client_key_data) = (None, None);
     }
     let key_data = info.client_key_data.take();
@@ -85,7 +85,7 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
         Some(token) => sendable(token.expose_secret().trim(), origin)?,
         None => None,
     };
-    // client-go sends a user name without a password, too.
+    // client-go sends a user name even without a password.
     if info.username.is_some() && info.token.is_none() && info.token_file.is_none() {
         info.password.get_or_insert_default();
     }
@@ -100,7 +100,8 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
         let reason = "is missing beside the client certificate; give client-key or client-key-data";
         return Err(TargetError::setting(origin, "client-key", reason));
     }
-    // client-go asks a plugin only for a user without credentials, and a provider only for one without a token.
+    // client-go runs an exec plugin only for a user without credentials, and an auth provider only for a user without a
+    // token.
     let has_login = info.token.is_some() || info.token_file.is_some() || info.username.is_some();
     if has_login {
         info.auth_provider = None;
@@ -111,15 +112,16 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
     Ok(())
 }
 
-/// kube lets every plugin ask the user, except with `Never`.
+/// Disables interactive mode if there is no terminal. kube lets every plugin prompt the user unless the mode is
+/// `Never`.
 pub(crate) fn check_terminal(exec: &mut ExecConfig, has_terminal: bool) {
-    // Also with `Always`: most plugins keep a login, and need no user until it ends.
+    // This also overrides `Always`: most plugins cache the login, and need no input until it expires.
     if !has_terminal {
         exec.interactive_mode = Some(ExecInteractiveMode::Never);
     }
 }
 
-/// kube's layer panics over a token that is no header value.
+/// Validates a token, because kube's auth layer panics on a token that is not a valid header value.
 fn sendable(token: &str, origin: &str) -> Result<Option<secrecy::SecretString>, TargetError> {
     if HeaderValue::from_str(token).is_err() {
         return Err(TargetError::setting(origin, "token", NO_HEADER));

@@ -1,4 +1,4 @@
-//! Where a target comes from, and kperf's rule for choosing if the user does not say.
+//! The source of a target, and kperf's rule for detecting it if the user specifies none.
 
 use std::{
     fmt,
@@ -15,27 +15,27 @@ use crate::target::{
 #[derive(Clone)]
 pub enum TargetSource {
     Kubeconfig {
-        /// `None` = the files of `KUBECONFIG`, merged as kubectl does, or `~/.kube/config`.
+        /// `None` uses the files in `KUBECONFIG`, merged as in kubectl, or `~/.kube/config`.
         path: Option<PathBuf>,
-        /// `None` = `current-context`.
+        /// `None` uses `current-context`.
         context: Option<String>,
     },
-    /// A kubeconfig that is not in a file, with its current context.
+    /// An in-memory kubeconfig. Its current context is used.
     Text(Box<Kubeconfig>),
-    /// The service account of the pod this process runs in.
+    /// The service account of the pod that this process runs in.
     InCluster,
     Server(ServerFlags),
 }
 
 impl TargetSource {
-    /// A kubeconfig that is not in a file, for example a simulator's. Its relative paths begin in the working
+    /// Parses an in-memory kubeconfig, for example a simulator's. Relative paths are resolved against the working
     /// directory.
     pub fn from_kubeconfig_text(text: &str) -> Result<Self, TargetError> {
         kubeconfig::parse(text).map(|config| Self::Text(Box::new(config)))
     }
 }
 
-// Names only: tokens, keys and passwords stay out.
+// Prints names only, never tokens, keys or passwords.
 impl fmt::Debug for TargetSource {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -57,8 +57,8 @@ impl fmt::Debug for TargetSource {
     }
 }
 
-/// Chooses the target if no server was given: the file of `--kubeconfig`, the files of `KUBECONFIG`, `~/.kube/config`
-/// if it exists, or the service account in a pod.
+/// Detects the target if no server was specified. In order of precedence: `--kubeconfig`, the files in `KUBECONFIG`,
+/// `~/.kube/config` if it exists, and the pod's service account.
 pub fn detect(
     kubeconfig: Option<PathBuf>,
     context: Option<String>,
@@ -80,7 +80,7 @@ pub fn detect_in(
     let home = environment.home_kubeconfig();
     let found =
         !environment.kubeconfig_files().is_empty() || home.as_deref().is_some_and(Path::exists);
-    // Only a kubeconfig has contexts: reading it gives an error that names the missing file.
+    // A context requires a kubeconfig, and trying to read it produces an error that names the missing file.
     if found || (context.is_some() && home.is_some()) {
         return Ok(TargetSource::Kubeconfig {
             path: None,

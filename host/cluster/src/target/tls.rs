@@ -1,5 +1,5 @@
-//! TLS settings of a target. kube builds them, so that the rotating authority of a pod works, but for the client's
-//! identity. What goes in is checked here first, so that errors name the setting.
+//! TLS configuration for a target. kube builds everything except the client certificate, so that CA rotation works in a
+//! pod. The inputs are validated here first, so that errors name the setting.
 
 mod own_authority;
 
@@ -19,18 +19,18 @@ use crate::target::{
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Material {
-    /// At least one.
+    /// One or more certificates.
     Certificates,
     PrivateKey,
 }
 
-/// Decodes base64 as Go does, which skips line breaks.
+/// Decodes base64, skipping line breaks as Go does.
 pub(crate) fn decode(data: &str) -> Option<Vec<u8>> {
     let plain: String = data.split_whitespace().collect();
     base64::engine::general_purpose::STANDARD.decode(plain).ok()
 }
 
-/// Reads and checks a PEM that is given as base64 or as a file; as in kubectl, the data wins.
+/// Reads and validates PEM data from a base64 string or a file. As in kubectl, inline data takes precedence.
 pub(crate) fn checked_pem(
     origin: &str,
     material: Material,
@@ -40,7 +40,7 @@ pub(crate) fn checked_pem(
     let setting = |key: &str, reason: String| TargetError::setting(origin, key, reason);
     let (key, pem) = match (data, file) {
         (Some(data), _) => {
-            // The decoder's message would give a byte of the key and its offset.
+            // The decoder's own message would reveal a byte of the key and its offset.
             let pem = decode(data)
                 .ok_or_else(|| setting(data_key, "is not base64; encode the PEM once".into()))?;
             (data_key, pem)
@@ -73,7 +73,7 @@ pub(crate) fn checked_pem(
     Ok(Some(pem))
 }
 
-/// DER of the certificates of a PEM that is given as base64 or as a file.
+/// Loads PEM certificates from a base64 string or a file, and returns them as DER.
 pub(crate) fn certificates(
     origin: &str,
     data: (&str, Option<&str>),
@@ -86,8 +86,8 @@ pub(crate) fn certificates(
     }))
 }
 
-/// Reads no root certificates of the system if an authority is given or nothing is verified: that takes longer than the
-/// rest of the start.
+/// Builds the TLS configuration. The system's root certificates are not loaded if a CA is configured or verification is
+/// disabled: loading them takes longer than the rest of startup.
 pub(crate) fn build(
     config: &kube::Config,
     host: &str,
@@ -100,7 +100,7 @@ pub(crate) fn build(
         config.root_cert = Some(Vec::new());
     }
     if identity == Identity::FromFiles {
-        // kube would run the plugin once more, only to find that it gives a token.
+        // Otherwise kube would run the plugin again, only to find that it returns a token.
         config.auth_info.exec = None;
         config.auth_info.auth_provider = None;
     }
@@ -115,8 +115,8 @@ pub(crate) fn build(
         reason: format!("{name:?} is neither a host name nor an address"),
     })?;
     let settings = client_config(&config).map_err(|error| TargetError::Tls {
-        // After the checks only these can go wrong: a key that does not belong to its certificate, a certificate that
-        // is not X.509, no usable roots on this machine.
+        // After validation, only these errors remain: a key that does not match its certificate, a certificate that is
+        // not X.509, or no usable root certificates on this machine.
         origin: if identity == Identity::FromFiles && config.root_cert.is_none() {
             cluster_origin.into()
         } else {
@@ -124,7 +124,7 @@ pub(crate) fn build(
         },
         reason: format!("{error}; check the client certificate, its key and the authority"),
     })?;
-    // If the plugin gave no certificate, kube goes on without one, and requests would be anonymous.
+    // If the plugin returned no certificate, kube continues without one, and requests would be anonymous.
     if identity == Identity::FromPlugin && !settings.client_auth_cert_resolver.has_certs() {
         let command = config.auth_info.exec.and_then(|exec| exec.command);
         return Err(TargetError::Exec {
@@ -140,7 +140,8 @@ pub(crate) fn build(
     })
 }
 
-/// Roots, verifier and client certificate. Runs the plugin, if the user has one.
+/// Configures the root certificates, the verifier and the client certificate. Runs the user's exec credential plugin,
+/// if there is one.
 pub(crate) fn client_config(config: &kube::Config) -> Result<rustls::ClientConfig, String> {
     use_ring();
     let user = &config.auth_info;
@@ -148,7 +149,7 @@ pub(crate) fn client_config(config: &kube::Config) -> Result<rustls::ClientConfi
     anonymous.auth_info = AuthInfo::default();
     let said = |error: kube::Error| error.to_string();
     let mut settings = anonymous.rustls_client_config().map_err(said)?;
-    // With a file, as in a pod, kube's own verifier follows changes of the authority.
+    // With a CA file, as in a pod, kube's own verifier reloads the CA when it changes.
     if let Some(authorities) = &config.root_cert
         && config.root_cert_file.is_none()
         && !config.accept_invalid_certs
@@ -173,7 +174,7 @@ pub(crate) fn client_config(config: &kube::Config) -> Result<rustls::ClientConfi
     };
     if let Some(identity) = identity {
         settings.client_auth_cert_resolver = identity;
-        // A resumed session would be that of the certificate with which it began.
+        // A resumed session would still be authenticated with the certificate that established it.
         if user.exec.is_some() {
             settings.resumption = rustls::client::Resumption::disabled();
         }
@@ -193,9 +194,9 @@ fn pem(data: Option<&str>, file: Option<&str>) -> Result<Option<Vec<u8>>, String
     }
 }
 
-/// Makes ring the default provider of rustls, for kube's client too. Without this a second provider anywhere in the
-/// build would make the first connection panic.
+/// Installs ring as the default rustls crypto provider, which kube's client uses too. Otherwise a second provider
+/// anywhere in the build would make the first connection panic.
 pub(crate) fn use_ring() {
-    // Fails if a provider was installed before, which serves as well.
+    // This fails if a provider is already installed, which is fine.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }

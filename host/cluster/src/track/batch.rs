@@ -1,4 +1,4 @@
-//! Bytes off a watch, stamped as they are read.
+//! Reads batches of bytes from a watch, and timestamps them as they are read.
 
 use std::{error::Error, future::poll_fn, pin::Pin, task::Poll, time::Instant};
 
@@ -12,17 +12,19 @@ pub(crate) struct Piece {
     pub(crate) bytes: Bytes,
     /// When the bytes were read.
     pub(crate) at: Instant,
-    /// End of the last wait for bytes. How far apart in time bytes came that were read since then is not known.
+    /// The end of the most recent wait for data. The relative arrival times of the bytes read since then are unknown.
     pub(crate) since: Instant,
 }
 
-/// Most bytes that are read and stamped before any are parsed.
+/// Maximum number of bytes that are read and timestamped before parsing starts.
 const MAX_BATCH_BYTES: usize = 1 << 20;
 const MAX_BATCH_FRAMES: usize = 256;
 
-/// Waits for bytes, then takes all that are there, and stamps each frame before anything is parsed. Returns how the
-/// body ended, if it did. If this is dropped, what was taken stays in `batch`. `since` stays the same if the next batch
-/// was there already, as it may have come while the last one was parsed.
+/// Waits for data, then reads all available frames and timestamps each before parsing. Returns the result of the body
+/// if it has ended.
+///
+/// If the future is dropped, the frames read so far remain in `batch`. `burst_start` is unchanged if data was already
+/// available, because that data may have arrived while the previous batch was being parsed.
 pub(crate) async fn read_batch(
     body: &mut (impl Body<Data = Bytes, Error: Error + 'static> + Unpin),
     batch: &mut Vec<Piece>,
@@ -42,7 +44,7 @@ pub(crate) async fn read_batch(
         let frame = match ready {
             Some(frame) => frame,
             None if !yielded => {
-                // The connection is a task on this thread: it reads on when it gets a turn.
+                // The connection is a task on this thread, so yield to let it read more.
                 tokio::task::yield_now().await;
                 yielded = true;
                 continue;

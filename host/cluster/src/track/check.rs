@@ -1,4 +1,4 @@
-//! Conditions on values that are JSON text.
+//! Evaluates milestone checks on raw JSON values.
 
 use serde_json::Value;
 
@@ -17,12 +17,12 @@ pub(crate) enum Test {
     OneOf(Vec<Expected>),
     AtLeast(f64),
     AtMost(f64),
-    /// The slot of the other side.
+    /// Contains the slot of the right-hand operand.
     EqualsField(usize),
     AtLeastField(usize),
 }
 
-/// A value, and its text, which is quicker to compare.
+/// An expected value, with its JSON text for faster comparison.
 #[derive(Debug)]
 pub(crate) struct Expected {
     text: String,
@@ -42,7 +42,7 @@ impl Expected {
             return true;
         }
         match plain(text) {
-            // Different texts without escapes are different values.
+            // Without escape sequences, different text means a different value.
             Some(_) if !self.text.contains('\\') => false,
             _ => serde_json::from_str(text).is_ok_and(|value| same(&self.value, &value)),
         }
@@ -50,7 +50,7 @@ impl Expected {
 }
 
 impl Compiled {
-    /// Comparisons of numbers fail if a value is absent or no number.
+    /// Evaluates the check. A numeric comparison is false if the value is absent or not a number.
     pub(crate) fn holds(&self, slots: &[Option<&str>]) -> bool {
         let left = value(slots, self.slot);
         match &self.test {
@@ -74,7 +74,7 @@ impl Compiled {
     }
 }
 
-/// The text in a slot; null counts as absent, as everywhere in the Kubernetes API.
+/// Returns the JSON text in a slot. Null counts as absent, as everywhere in the Kubernetes API.
 pub(crate) fn value<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<&'a str> {
     slots
         .get(slot)
@@ -83,7 +83,7 @@ pub(crate) fn value<'a>(slots: &[Option<&'a str>], slot: usize) -> Option<&'a st
         .filter(|text| *text != "null")
 }
 
-/// The inside of a JSON string without escapes; `None` for other values.
+/// Returns the content of a JSON string that has no escape sequences; `None` for any other value.
 pub(crate) fn plain(text: &str) -> Option<&str> {
     text.strip_prefix('"')?
         .strip_suffix('"')
@@ -91,7 +91,7 @@ pub(crate) fn plain(text: &str) -> Option<&str> {
 }
 
 fn number(text: &str) -> Option<f64> {
-    // Rust would also read `inf`, which is no JSON.
+    // Rust's parser also accepts `inf`, which is not valid JSON.
     text.starts_with(|c: char| c == '-' || c.is_ascii_digit())
         .then(|| text.parse().ok())?
 }
@@ -104,7 +104,7 @@ fn same_text(left: &str, right: &str) -> bool {
         }
 }
 
-/// Equality of JSON values; numbers by value, so that 1 is 1.0.
+/// Compares JSON values. Numbers are compared by value, so 1 equals 1.0.
 fn same(left: &Value, right: &Value) -> bool {
     match (left, right) {
         (Value::Number(a), Value::Number(b)) => {

@@ -1,14 +1,14 @@
-//! Why tracking cannot begin or go on.
+//! Errors that prevent tracking from starting or continuing.
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TrackError {
     #[error("track {name:?}: {reason}")]
     Spec {
         name: String,
-        /// Which part is wrong, and what to write instead.
+        /// The invalid part of the spec, and how to fix it.
         reason: String,
     },
-    /// The server refuses, and asking again would not help.
+    /// The server rejected the request, and retrying would not help.
     #[error(
         "track {name:?}: the server answered {status} to GET {path}: {message}{}",
         advice(*status)

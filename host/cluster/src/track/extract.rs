@@ -1,6 +1,6 @@
-//! From JSON text to the few values a plan asks for. Everything else is skipped, never built.
+//! Extracts the few values that a plan needs from JSON text. All other values are skipped without being deserialised.
 //!
-//! A slot gets the text of its value within the input: nothing is copied.
+//! Each slot borrows the text of its value from the input, so nothing is copied.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 
 use super::plan::{Node, PickBy, Plan};
 
-/// The text of each slot; `None` where there is no such field.
+/// The JSON text in each slot; `None` if the field is absent.
 pub(crate) type Slots<'de> = Vec<Option<&'de str>>;
 
 #[derive(Debug)]
@@ -44,7 +44,7 @@ pub(crate) fn event<'de>(plan: &Plan, line: &'de str) -> Result<Event<'de>, serd
     })
 }
 
-/// `each` gets the slots of each item.
+/// Parses a list page, and calls `on_item` with the slots of each item.
 pub(crate) fn page<'de>(
     plan: &Plan,
     text: &'de str,
@@ -56,7 +56,7 @@ pub(crate) fn page<'de>(
     Ok(meta)
 }
 
-/// The `resourceVersion` of a list.
+/// Returns the `resourceVersion` of a list.
 pub(crate) fn revision(list: &[u8]) -> Option<u64> {
     #[derive(Deserialize)]
     struct List {
@@ -146,7 +146,7 @@ impl<'de> Visitor<'de> for Items<'_, '_, 'de> {
         f.write_str("an array of objects")
     }
 
-    // Servers may write null for an empty list.
+    // Servers may send null for an empty list.
     fn visit_unit<E>(self) -> Result<(), E> {
         Ok(())
     }
@@ -167,7 +167,7 @@ impl<'de> Visitor<'de> for Items<'_, '_, 'de> {
     }
 }
 
-/// Reads a key as its index among the known ones.
+/// Deserialises a key to its index among the expected keys.
 struct Key<F>(F);
 
 fn one_of(known: &[&str]) -> Key<impl Fn(&str) -> Option<usize>> {
@@ -198,7 +198,7 @@ impl<F: Fn(&str) -> Option<usize>> Visitor<'_> for Key<F> {
     }
 }
 
-/// Reads the value at a node.
+/// Deserialises the value at a node of the plan.
 struct At<'p, 'o, 'de> {
     node: &'p Node,
     slots: &'o mut Slots<'de>,
@@ -270,7 +270,7 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
         Ok(())
     }
 
-    // Other values have no parts.
+    // Scalar values have no children.
     fn visit_bool<E>(self, _: bool) -> Result<(), E> {
         Ok(())
     }
@@ -291,7 +291,7 @@ impl<'de> Visitor<'de> for At<'_, '_, 'de> {
     }
 }
 
-/// Reads a value from its text: the whole if it is wanted, and its parts.
+/// Stores a value's JSON text in the node's slot, if it has one, and then extracts the children.
 fn at<'de>(node: &Node, text: &'de str, slots: &mut Slots<'de>) -> Result<(), serde_json::Error> {
     if let Some(place) = node.slot.and_then(|slot| slots.get_mut(slot)) {
         *place = Some(text);
@@ -303,7 +303,8 @@ fn at<'de>(node: &Node, text: &'de str, slots: &mut Slots<'de>) -> Result<(), se
     }
 }
 
-/// Which of the wanted elements this is. Keys come in any order, so the element is read for its key first.
+/// Returns the index of the selector value that this array element matches. Keys may come in any order, so the element
+/// is scanned for its key first.
 fn pick(by: &PickBy, text: &str) -> Result<Option<usize>, serde_json::Error> {
     if !text.starts_with('{') {
         return Ok(None);
@@ -319,13 +320,13 @@ fn pick(by: &PickBy, text: &str) -> Result<Option<usize>, serde_json::Error> {
             unescaped = serde_json::from_str::<String>(value)?;
             &unescaped
         }
-        // Numbers and booleans are compared as they are written.
+        // Numbers and booleans are compared by their JSON text.
         None => value,
     };
     Ok(by.wanted.iter().position(|(wanted, _)| **wanted == *value))
 }
 
-/// The text of one field of an object.
+/// Extracts the JSON text of one field of an object.
 struct KeyOf<'k>(&'k str);
 
 impl<'de> Visitor<'de> for KeyOf<'_> {

@@ -1,9 +1,9 @@
-//! List, watch, and keep at it: the loop that feeds a ledger from an API server.
+//! The list-and-watch loop that feeds an object store from an API server.
 //!
 //! ```text
-//! list ──► watch ──► the watch ends in peace ──► watch from the last revision
-//!   ▲        ├─ 410, or refuses to go on ──► list
-//!   └────────┴─ anything else ──► wait a little, watch from the last revision
+//! list ──► watch ──► the watch ends normally ──► watch from the last resource version
+//!   ▲        ├─ 410, or repeated unusable responses ──► list
+//!   └────────┴─ any other failure ──► back off, watch from the last resource version
 //! ```
 //!
 //! [`State`] documents each step and its transitions.
@@ -40,20 +40,21 @@ use super::{
 use crate::api::retry::random_share;
 use crate::api::transport::{JSON, foreign_content};
 
-/// A watch that ends sooner and brought nothing new counts as a failure.
+/// A watch that ends sooner than this without advancing the resource version counts as a failure.
 const SHORT_WATCH: Duration = Duration::from_secs(1);
-/// Longest wait for the server's present revision. Events are held back until then, up to [`HELD_BACK_BYTES`].
+/// Timeout for fetching the server's current resource version. Events are buffered meanwhile, up to
+/// [`MAX_BUFFERED_BYTES`].
 const NEWEST_WITHIN: Duration = Duration::from_secs(2);
 const HELD_BACK_BYTES: usize = 32 << 20;
-/// After so many useless answers in a row the last revision is no longer trusted.
+/// After this many consecutive unusable responses, the last resource version is treated as invalid.
 const FUTILE_ANSWERS: u32 = 5;
-/// Most bytes that are read of an error.
+/// Maximum number of bytes read from an error response.
 const MAX_STATUS_BYTES: usize = 64 * 1024;
 
-/// The state of a [`Follower`], which determines its next request.
+/// The state of a [`Watcher`], which determines its next request.
 ///
-/// After a failure, the follower backs off and retries in the same state, unless the failure invalidates the resource version:
-/// a 410, or [`FUTILE_ANSWERS`] unusable responses in a row.
+/// After a failure, the watcher backs off and retries in the same state, unless the failure invalidates the resource
+/// version: a 410, or [`MAX_BAD_RESPONSES`] unusable responses in a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     /// No list has completed yet. A complete list leads to `InitialWatch`.
@@ -96,14 +97,14 @@ impl State {
 }
 
 enum Failure {
-    /// The tracker cannot go on.
+    /// The tracker cannot continue.
     Ends(TrackError),
     Refused(TrackError),
-    /// The server has forgotten the revision.
+    /// The resource version has expired on the server.
     Expired(String),
-    /// The server answered, but not as it should; with its `Retry-After`.
+    /// The server sent an unusable response. Includes the response's `Retry-After`.
     Answer(String, Option<Duration>),
-    /// There was no answer.
+    /// No response was received.
     Connection(String),
 }
 
@@ -118,7 +119,7 @@ pub(crate) struct Follower {
     state: State,
     refused_since: Option<Instant>,
     futile_answers: u32,
-    /// No event was missed up to this moment.
+    /// No event was missed before this instant.
     away_since: Instant,
 }
 
@@ -146,7 +147,7 @@ impl Follower {
         }
     }
 
-    /// Follows until the tracker cannot go on, and returns why.
+    /// Runs until a fatal error occurs, and returns that error.
     pub(crate) async fn run(mut self) -> TrackError {
         loop {
             let step = match self.state {
@@ -191,7 +192,7 @@ impl Follower {
         u64::try_from(at.saturating_duration_since(self.epoch).as_nanos()).unwrap_or(u64::MAX)
     }
 
-    /// Enters all objects that exist.
+    /// Lists all existing objects into the store.
     async fn list(&mut self) -> Result<(), Failure> {
         let origin = if self.state.is_ready() {
             Origin::Relist
@@ -225,7 +226,7 @@ impl Follower {
         }
     }
 
-    /// One page, and when it was read.
+    /// Fetches one page, and returns it with the time at which it was read.
     async fn page(
         &self,
         request: Result<Request<Body>, http::Error>,
@@ -245,7 +246,7 @@ impl Follower {
         Ok((body.to_bytes(), Instant::now()))
     }
 
-    /// Watches from the last revision until the watch ends.
+    /// Watches from the last resource version until the watch ends.
     async fn watch(&mut self) -> Result<(), Failure> {
         let length = self.options.watch_length.mul_f64(1.0 + random_share());
         let seconds = length.as_secs().max(1);
@@ -256,7 +257,7 @@ impl Follower {
             .await
             .map_err(|_| silent("a watch", answer))??;
         let opened = Instant::now();
-        // A server that does not end the watch by itself gets half a minute more.
+        // Give the server 30 seconds beyond the requested timeout to end the watch.
         let ends = opened + Duration::from_secs(seconds) + Duration::from_secs(30);
         let gap = self
             .state
@@ -286,7 +287,7 @@ impl Follower {
                 self.backoff.went_well();
                 self.futile_answers = 0;
             }
-            // The gap goes on until the server has sent what was missed.
+            // The gap lasts until the server has sent all missed events.
             let is_up_to_date = |now| missed.as_ref().is_none_or(|missed| missed.is_over(now));
             if let Some(last) = last.filter(|last| is_up_to_date(*last)) {
                 self.away_since = last;
@@ -328,8 +329,8 @@ impl Follower {
         }
     }
 
-    /// Asks for the server's present revision. Meanwhile events of the watch are stamped and kept in `batch`; the
-    /// second value is how the watch ended, if it did.
+    /// Fetches the server's current resource version. Meanwhile, watch events are timestamped and buffered in `batch`.
+    /// The second value is the result of the watch, if it has ended.
     async fn newest(
         &self,
         body: &mut Body,
@@ -426,7 +427,7 @@ impl Follower {
         })
     }
 
-    /// An answer other than 200 is a failure.
+    /// Sends a request. Any status other than 200 is a failure.
     async fn send(
         &self,
         request: Result<Request<Body>, http::Error>,
@@ -510,7 +511,7 @@ fn silent(what: &str, patience: Duration) -> Failure {
     ))
 }
 
-/// The message of a Status, or the beginning of whatever the server sent.
+/// Returns the message of a Status object, or else the start of the response body.
 fn message_of(body: &[u8]) -> String {
     #[derive(serde::Deserialize)]
     struct Status {

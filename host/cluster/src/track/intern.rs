@@ -1,20 +1,20 @@
-//! Texts that many objects share are stored once.
+//! String interning for values that many objects share.
 
 use std::{collections::HashSet, sync::Arc};
 
-/// A set of shared texts with a limit on their bytes.
+/// A set of shared strings with a limit on their total size.
 #[derive(Debug)]
 pub(crate) struct Interner {
     texts: HashSet<Arc<str>>,
     bytes: usize,
     max_bytes: usize,
-    /// Number of texts at which unused ones are removed.
+    /// The number of strings at which unused strings are removed.
     sweep_at: usize,
-    /// New texts since the last sweep.
+    /// The number of cache misses since the last sweep.
     new: usize,
 }
 
-/// With fewer texts a sweep is not worth it.
+/// A sweep is not worthwhile with fewer strings than this.
 const FIRST_SWEEP: usize = 1024;
 
 impl Interner {
@@ -28,14 +28,14 @@ impl Interner {
         }
     }
 
-    /// `None` if there is no room for the text.
+    /// Returns the shared copy of `text`, or `None` if adding it would exceed the size limit.
     pub(crate) fn get(&mut self, text: &str) -> Option<Arc<str>> {
         if let Some(known) = self.texts.get(text) {
             return Some(Arc::clone(known));
         }
         self.new += 1;
         let full = self.bytes.saturating_add(text.len()) > self.max_bytes;
-        // Even a full set is swept only once for every so many new texts.
+        // Even a full set is swept only after a number of misses proportional to its size.
         if (full && self.new > self.texts.len() / 2) || self.texts.len() >= self.sweep_at {
             self.sweep();
         }
@@ -48,7 +48,8 @@ impl Interner {
         Some(shared)
     }
 
-    /// Removes texts that only the set holds. Doubling the next size keeps the cost of sweeps constant per text.
+    /// Removes the strings that only the set references. Doubling the threshold keeps the amortised cost per string
+    /// constant.
     fn sweep(&mut self) {
         let mut bytes = 0;
         self.texts.retain(|text| {

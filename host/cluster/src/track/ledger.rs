@@ -1,4 +1,5 @@
-//! The tracker's books: every object, its stamps, and the sums. Takes lines and pages, does no I/O.
+//! The tracker's state: every object, its timestamps, and the counters. Consumes watch events and list pages, and does
+//! no I/O.
 
 use std::{
     borrow::Cow,
@@ -23,40 +24,40 @@ use crate::track::stamps::uid_by_name;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
-    /// Objects ever seen.
+    /// The number of objects observed so far, including deleted ones.
     pub seen: u64,
-    /// Objects that exist.
+    /// The number of objects that currently exist.
     pub alive: u64,
-    /// Objects that have reached each milestone.
+    /// For each milestone, the number of objects that have reached it.
     pub reached: Vec<u64>,
-    /// Objects for which each milestone holds now: they exist and its checks hold, or for a `deleted` one they are
-    /// gone.
+    /// For each milestone, the number of objects that currently satisfy it: they exist and pass its checks or, for a
+    /// `deleted` milestone, they have been deleted.
     pub now: Vec<u64>,
-    /// Events of objects in watches.
+    /// Watch events for objects, excluding bookmarks.
     pub events: u64,
     pub bookmarks: u64,
     /// Watches opened after the first.
     pub reconnects: u64,
     /// Lists completed after the first.
     pub relists: u64,
-    /// Lines and pages that could not be understood.
+    /// Events and list pages that could not be parsed.
     pub garbage: u64,
     /// Requests and watches that failed, for any reason.
     pub failures: u64,
-    /// Captured values that were dropped for want of room.
+    /// Captured values that were dropped because the size limit was reached.
     pub captures_dropped: u64,
     pub last_failure: Option<Arc<str>>,
-    /// Pods for which the scheduler finds no node.
+    /// The number of pods that the scheduler cannot place on a node.
     pub lack_node: u64,
-    /// What the scheduler said of the last of them.
+    /// The scheduler's message for the most recent unschedulable pod.
     pub why_no_node: Option<Arc<str>>,
 }
 
 impl Counts {
-    /// `12 pods find no node: 0/3 nodes are available: 3 Insufficient cpu`.
+    /// Describes the unschedulable pods: `12 pods are unschedulable: 0/3 nodes are available: 3 Insufficient cpu`.
     pub fn without_node(&self) -> Option<String> {
         let why = self.why_no_node.as_deref().filter(|_| self.lack_node > 0)?;
-        // What follows the first sentence is about preemption.
+        // The text after the first sentence is about preemption.
         let why = why.split(". ").next().unwrap_or(why).trim_end_matches('.');
         let pods = match self.lack_node {
             1 => "1 pod finds".to_owned(),
@@ -68,7 +69,7 @@ impl Counts {
 
 #[derive(Debug)]
 pub enum LineError {
-    /// Not an event, and why.
+    /// The input is not a valid event. Contains the reason.
     Garbage(String),
     /// An event of type ERROR.
     Status {
@@ -79,7 +80,7 @@ pub enum LineError {
     Limit(TrackError),
 }
 
-/// How news of an object came, which decides what its stamp is worth.
+/// How an object update was received, which determines whether its timestamp is exact.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Origin {
     Live,
@@ -91,7 +92,8 @@ pub(crate) enum Origin {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Read {
     pub(crate) at_ns: u64,
-    /// When the first was read of all events that were there at once.
+    /// The time at which the first event of this burst was read. A burst consists of events that were available
+    /// together.
     pub(crate) since_ns: u64,
 }
 
@@ -120,7 +122,7 @@ struct ErrorStatus<'a> {
     message: Cow<'a, str>,
 }
 
-/// The tracker without its network: text in, counts and records out.
+/// The tracker's state without network I/O: it consumes JSON text and produces counts and records.
 #[derive(Debug)]
 pub struct Ledger {
     name: String,
@@ -131,9 +133,9 @@ pub struct Ledger {
     namespaces: HashSet<Arc<str>>,
     captured: Interner,
     pub(crate) counts: Counts,
-    /// Number of the latest list, to find objects that were not in it.
+    /// The sequence number of the latest list, used to detect objects that are missing from it.
     round: u32,
-    /// Everything up to this revision is entered.
+    /// All updates up to this resource version have been applied.
     pub(crate) resource_version: String,
 }
 
@@ -148,7 +150,7 @@ impl Ledger {
         Ok(Self {
             name: spec.name.clone(),
             plan: Arc::new(plan),
-            // Objects are numbered with 32 bits.
+            // Object indices are 32 bits wide.
             max_objects: options.max_objects.min(u32::MAX as usize),
             objects: Vec::new(),
             index: HashMap::new(),
@@ -168,7 +170,8 @@ impl Ledger {
         self.plan.goals.len()
     }
 
-    /// In the order in which objects were first seen. A range beyond the end is cut.
+    /// Returns records in the order in which the objects were first observed. The range is clamped to the number of
+    /// objects.
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         let end = range.end.min(self.objects.len());
         self.objects
@@ -179,12 +182,12 @@ impl Ledger {
             .collect()
     }
 
-    /// Enters one event of a watch, read at `received_ns` after the epoch. After an error nothing is entered.
+    /// Applies one watch event that was read `received_ns` after the epoch. On error, the store is unchanged.
     pub fn event(&mut self, line: &[u8], received_ns: u64) -> Result<(), LineError> {
         self.line(line, Read::alone(received_ns), &mut |_| Origin::Live)
     }
 
-    /// `origin` gets the event's revision, and says how its news came.
+    /// Applies one watch event. `origin` maps the event's resource version to the way in which the event was received.
     pub(crate) fn line(
         &mut self,
         line: &[u8],
@@ -227,7 +230,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Begins a list. Objects that are in none of its pages are gone.
+    /// Starts a list. Objects that appear in none of its pages are treated as deleted.
     pub(crate) fn begin_list(&mut self) {
         self.round = self.round.wrapping_add(1);
     }
@@ -255,7 +258,7 @@ impl Ledger {
         Ok(meta)
     }
 
-    /// Ends a list. Objects that were not in it went while no watch was open.
+    /// Finishes a list. Objects that are missing from it were deleted while no watch was open.
     pub(crate) fn end_list(&mut self, resource_version: String, received_ns: u64) {
         let plan = Arc::clone(&self.plan);
         for object in &mut self.objects {
@@ -316,8 +319,8 @@ impl Ledger {
                         resumed: origin == Origin::Resumed,
                     });
                 }
-                // The API may write the time of a milestone later than its state. Once the milestone was left, the
-                // field is the time of something else.
+                // The API may set a milestone's time field later than the state itself. Once the object has left the
+                // milestone, the field refers to a different transition.
                 Some(stamp)
                     if holds && stamp.api_unix_us.is_none() && object.holds & 1 << i != 0 =>
                 {
@@ -325,7 +328,7 @@ impl Ledger {
                 }
                 _ => {}
             }
-            // An object that is gone is in no state, but its last event may have reached one.
+            // A deleted object satisfies only `deleted` milestones, but its final event may still have reached others.
             set(&mut object.holds, i, holds && (goal.deleted || !gone), now);
         }
         let why = plan.no_node.and_then(|slot| text(slots, slot));
@@ -346,7 +349,7 @@ impl Ledger {
         Ok(())
     }
 
-    /// Index of the object in these slots; a new one if it was not seen before.
+    /// Returns the index of the object in `slots`, and inserts the object if it is new.
     fn find(&mut self, plan: &Plan, slots: &[Option<&str>]) -> Result<usize, LineError> {
         let name = text(slots, plan::NAME).unwrap_or_default();
         let namespace = text(slots, plan::NAMESPACE).unwrap_or_default();
@@ -355,7 +358,7 @@ impl Ledger {
         }
         let uid = match text(slots, plan::UID).filter(|uid| !uid.is_empty()) {
             Some(uid) => Uid::new(&uid),
-            // Some aggregated APIs serve objects without UID, so their name has to do.
+            // Some aggregated APIs serve objects without a UID, so fall back to the name.
             None => Uid::Text(uid_by_name(&namespace, &name).into()),
         };
         if let Some(index) = self.index.get(&uid) {
@@ -397,7 +400,7 @@ impl Ledger {
     }
 }
 
-/// Marks an object as gone without an event that says so.
+/// Marks an object as deleted although no DELETED event was received.
 fn gone(object: &mut Object, plan: &Plan, counts: &mut Counts, received_ns: u64) {
     object.alive = false;
     counts.alive -= 1;
@@ -431,7 +434,7 @@ fn set_lacks_node(object: &mut Object, counts: &mut Counts, lacks_node: bool) {
     object.lacks_node = lacks_node;
 }
 
-/// Sets a bit, and keeps count of the objects that have it.
+/// Sets or clears a bit, and updates the count of objects that have the bit set.
 fn set(holds: &mut u64, bit: usize, value: bool, sum: &mut u64) {
     let mask = 1 << bit;
     match (*holds & mask != 0, value) {

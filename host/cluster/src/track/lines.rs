@@ -1,4 +1,4 @@
-//! Cuts a body into lines, wherever its chunks are cut.
+//! Splits a body into lines, regardless of chunk boundaries.
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct LineTooLong;
@@ -9,7 +9,7 @@ pub(crate) struct Lines {
     max_bytes: usize,
 }
 
-/// Capacity kept between lines that were cut, so that a single large one does not stay in memory.
+/// The buffer capacity that is retained between lines, so that one large line does not hold on to its memory.
 const KEPT_BYTES: usize = 64 * 1024;
 
 impl Lines {
@@ -20,15 +20,15 @@ impl Lines {
         }
     }
 
-    /// Gives `each` every line that is complete with `chunk`. The text behind the last newline waits for the next
-    /// chunk.
+    /// Calls `on_line` for every line that `chunk` completes. The bytes after the last newline are buffered until the
+    /// next chunk.
     pub(crate) fn feed<E: From<LineTooLong>>(
         &mut self,
         chunk: &[u8],
         mut each: impl FnMut(&[u8]) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut pieces = chunk.split(|byte| *byte == b'\n');
-        // `split` yields the unfinished rest last, empty when the chunk ends with a newline.
+        // The last item of `split` is the incomplete line, which is empty if the chunk ends with a newline.
         let Some(mut piece) = pieces.next() else {
             return Ok(());
         };

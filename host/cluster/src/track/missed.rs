@@ -1,27 +1,27 @@
-//! After a gap: which events of the new watch are old news.
+//! Distinguishes replayed events from live events after a gap between two watches.
 //!
-//! The server first sends everything that was missed, all at once. The revision that was current once the watch was
-//! open tells where that ends: an event with a higher one happened while the watch was open. Revisions of one resource
-//! are numbers that grow (KEP-5504).
+//! The server first replays all missed events in a burst. The resource version that was current when the watch opened
+//! marks the end of the replay: an event with a higher version happened while the watch was open. The resource versions
+//! of one resource are increasing integers (KEP-5504).
 
 use std::time::{Duration, Instant};
 
 use super::ledger::Origin;
 
-/// An event that is at most this late counts as live.
+/// An event that is delayed by at most this duration counts as live.
 pub(crate) const TOLERATED: Duration = Duration::from_millis(50);
-/// How long events count as missed where the server does not tell its revision.
+/// How long events count as replayed if the server's resource version is unknown.
 const UNKNOWN_FOR: Duration = Duration::from_secs(3);
 
-/// A watch that was opened after a gap.
+/// The catch-up state of a watch that was opened after a gap.
 #[derive(Debug)]
 pub(crate) struct Missed {
     opened: Instant,
-    /// The server's revision once the watch was open, if it told.
+    /// The server's resource version after the watch opened, if known.
     newest: Option<u64>,
-    /// When the last event came that had happened before the watch was open.
+    /// The time at which the latest replayed event was received.
     last_old: Instant,
-    /// True once an event came that had happened after the watch was open.
+    /// True once a live event has been received.
     is_live: bool,
 }
 
@@ -35,7 +35,7 @@ impl Missed {
         }
     }
 
-    /// Says whether the time at which an event is received is that of the event.
+    /// Classifies an event as replayed or live. Only for a live event is the receive time the time of the event.
     pub(crate) fn origin(&mut self, revision: &str, received: Instant) -> Origin {
         let old = match (self.newest, revision.parse::<u64>()) {
             (Some(newest), Ok(revision)) => revision <= newest,
@@ -45,7 +45,7 @@ impl Missed {
             self.last_old = received;
             return Origin::Resumed;
         }
-        // Events that happened while the server was still sending old ones waited behind them, for that long at most.
+        // Events that happened during the replay were queued behind it, for at most the duration of the replay.
         let delay = self.last_old.saturating_duration_since(self.opened);
         if delay > TOLERATED && received < self.last_old + delay {
             return Origin::Resumed;
@@ -54,7 +54,7 @@ impl Missed {
         Origin::Live
     }
 
-    /// True if the server has surely sent everything that was missed.
+    /// True once the server has replayed all missed events.
     pub(crate) fn is_over(&self, now: Instant) -> bool {
         self.is_live || now >= self.last_old + UNKNOWN_FOR
     }

@@ -1,31 +1,32 @@
-//! One tracked object, and when it reached each milestone.
+//! A tracked object, and the times at which it reached each milestone.
 
 use std::{fmt, sync::Arc};
 
-/// When an object reached a milestone.
+/// The time at which an object reached a milestone.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
     reason = "each says by itself what a stamp is worth"
 )]
 pub struct Stamp {
-    /// When this host read the event, in nanoseconds since the tracker's epoch.
+    /// The time at which this host read the event, in nanoseconds since the tracker's epoch.
     pub received_ns: u64,
-    /// The event was there when that of an earlier milestone was read, and has its time: how far apart the two are is
-    /// not known.
+    /// The event was read in the same burst as the event of an earlier milestone, and shares its timestamp. The time
+    /// between the two events is unknown.
     pub together: bool,
-    /// The API's own time, in microseconds since 1970, if the spec names a field that holds one.
+    /// The time reported by the API, in microseconds since the Unix epoch, if the spec names a field that contains it.
     pub api_unix_us: Option<i64>,
-    /// The milestone was reached before tracking began; `received_ns` is the time of the first list.
+    /// The milestone was reached before tracking started; `received_ns` is the time of the first list.
     pub initial: bool,
-    /// Found by listing again after the watch had lost its place: the milestone was reached some time before.
+    /// The milestone was discovered by a relist after the watch lost its resource version, so it was reached at an
+    /// unknown earlier time.
     pub inferred: bool,
-    /// Read after the watch had been away: the milestone may have been reached during the gap.
+    /// The event was read after the watch reconnected, so the milestone may have been reached during the gap.
     pub resumed: bool,
 }
 
 impl Stamp {
-    /// True if `received_ns` is the time of the event, and not only of learning about it.
+    /// True if `received_ns` is the time of the event, and not only the time at which it was discovered.
     pub fn exact(&self) -> bool {
         !(self.initial || self.inferred || self.resumed)
     }
@@ -33,22 +34,24 @@ impl Stamp {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ObjectRecord {
-    /// Empty for objects without one.
+    /// Empty for cluster-scoped objects.
     pub namespace: Arc<str>,
     pub name: String,
     pub uid: String,
-    /// True if the object exists and is selected.
+    /// True if the object exists and matches the selectors.
     pub alive: bool,
-    /// One for each milestone of the spec, in its order.
+    /// One entry for each milestone, in the order of the spec.
     pub stamps: Vec<Option<Stamp>>,
-    /// JSON text of each capture of the spec, in its order; `None` if the field is absent or there was no room.
+    /// The JSON text of each capture, in the order of the spec. `None` if the field is absent or the size limit was
+    /// reached.
     pub captures: Vec<Option<Arc<str>>>,
 }
 
 impl ObjectRecord {
-    /// Nanoseconds from one milestone to another; 0 if the second was reached first. `None` if a stamp is not
-    /// [`Stamp::exact`], or if both events came at once, so that nothing was measured, unless the object was created in
-    /// that state.
+    /// Returns the nanoseconds from one milestone to another, or 0 if the second was reached first.
+    ///
+    /// Returns `None` if a timestamp is not exact ([`MilestoneTimestamp::is_exact`]), or if both events were read in
+    /// the same burst, so that no duration was measured. The exception is an object that was created in that state.
     pub fn apart_ns(&self, from: usize, to: usize) -> Option<u64> {
         let stamp = |milestone: usize| {
             let stamp = self.stamps.get(milestone)?.as_ref()?;
@@ -67,14 +70,14 @@ impl ObjectRecord {
     }
 }
 
-/// UIDs are UUIDs; anything else is kept as text.
+/// UIDs are normally UUIDs. Any other UID is stored as text.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(crate) enum Uid {
     Uuid(u128),
     Text(Box<str>),
 }
 
-/// Digits in each group of a UUID.
+/// The number of hex digits in each group of a UUID.
 const GROUPS: [usize; 5] = [8, 4, 4, 4, 12];
 
 impl Uid {
@@ -83,7 +86,7 @@ impl Uid {
     }
 }
 
-/// The number of a UUID in lower case. Other spellings are refused, so that a UID prints as it was read.
+/// Parses a lower-case UUID. Other spellings are rejected, so that a UID is printed exactly as it was read.
 fn uuid(text: &str) -> Option<u128> {
     let bytes: &[u8; 36] = text.as_bytes().try_into().ok()?;
     let mut number = 0_u128;
@@ -126,11 +129,11 @@ pub(crate) struct Object {
     pub(crate) namespace: Arc<str>,
     pub(crate) name: Box<str>,
     pub(crate) alive: bool,
-    /// True for a pod for which the scheduler finds no node.
+    /// True for a pod that the scheduler cannot place on a node.
     pub(crate) lacks_node: bool,
-    /// Number of the last list that had the object.
+    /// The sequence number of the last list that contained the object.
     pub(crate) round: u32,
-    /// A bit for each milestone that holds now.
+    /// One bit for each milestone that the object currently satisfies.
     pub(crate) holds: u64,
     pub(crate) stamps: Box<[Option<Stamp>]>,
     pub(crate) captures: Box<[Option<Arc<str>>]>,

@@ -1,36 +1,36 @@
-//! Patience and limits of a tracker. The defaults are meant for clusters; tests shorten them.
+//! Timeouts and limits of a tracker. The defaults suit real clusters; tests shorten them.
 
 use std::time::Duration;
 
 #[derive(Clone, Debug)]
 pub struct TrackOptions {
-    /// Objects in one page of a list.
+    /// The number of objects in one list page.
     pub page_items: u32,
-    /// Shortest time that a watch is asked to last, in whole seconds. Each watch gets a random time between this and
-    /// twice this, so that clients do not all come back at once.
+    /// The minimum timeout requested for a watch, in whole seconds. Each watch gets a random timeout of one to two
+    /// times this value, so that clients do not all reconnect at once.
     pub watch_length: Duration,
-    /// A watch that has brought a bookmark counts as dead if it is silent for longer: servers send one every minute. For
-    /// resources without a watch cache, such as Events, they send none.
+    /// A watch that has delivered a bookmark is considered dead if it is idle for longer than this, because servers
+    /// send a bookmark every minute. They send none for resources without a watch cache, such as Events.
     pub silence: Duration,
-    /// After so long a silence the server is asked whether it is still there, if it speaks HTTP/2.
+    /// The idle time after which an HTTP/2 keep-alive ping is sent.
     pub ping: Duration,
-    /// Longest wait for the answer to a request: a page of a list, the head of a watch.
+    /// Timeout for a response: a whole list page, or the headers of a watch.
     pub answer: Duration,
-    /// Longest wait for the first list and watch.
+    /// Timeout for the initial list and watch.
     pub start: Duration,
-    /// How long 401, 403 and 404 are tolerated once tracking has worked: API servers that start answer so before they
-    /// have read their roles and custom resources.
+    /// How long 401, 403 and 404 are tolerated after tracking has started. A starting API server returns them until it
+    /// has loaded its RBAC roles and custom resources.
     pub refusal_grace: Duration,
-    /// Wait after the first failure; doubled after each further one.
+    /// The delay after the first failure. It doubles after each further failure.
     pub first_backoff: Duration,
     pub max_backoff: Duration,
-    /// Largest event of a watch.
+    /// Maximum size of a watch event.
     pub max_line_bytes: usize,
-    /// Largest page of a list.
+    /// Maximum size of a list page.
     pub max_page_bytes: usize,
-    /// Most objects, including those that are gone.
+    /// Maximum number of objects, including deleted ones.
     pub max_objects: usize,
-    /// Most bytes of distinct captured values; later ones are dropped, and counted.
+    /// Maximum total size of distinct captured values. Further values are dropped and counted.
     pub max_capture_bytes: usize,
 }
 

@@ -1,12 +1,12 @@
-//! Where a value stands in an object: a JSON pointer (RFC 6901) that can also pick array elements by key.
+//! The location of a value in an object: a JSON pointer (RFC 6901) that can also select array elements by key.
 
 use std::{fmt, str::FromStr};
 
 /// A parsed path, such as `/status/conditions/[type=Ready]/status`.
 ///
-/// Each step is a field of an object (or, if it is a number, an element of an array), with `~1` for `/` and
-/// `~0` for `~`; or `[key=value]`, the first element of an array whose `key` is the text `value`. The value
-/// is taken as it stands, `/` included. The empty path is the whole object.
+/// A segment is either an object field (or an array index, if it is a number), with `~1` for `/` and `~0` for `~`; or
+/// `[key=value]`, which selects the first array element whose `key` equals `value`. The value is taken literally,
+/// including any `/`. The empty path is the whole object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Path {
     pub(crate) text: String,
@@ -15,9 +15,9 @@ pub struct Path {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// A field, or an element by number.
+    /// An object field, or an array element by index.
     Field(String),
-    /// An element by the value of one of its fields.
+    /// An array element, selected by the value of one of its fields.
     Pick { key: String, value: String },
 }
 
@@ -28,7 +28,7 @@ pub struct PathError {
     pub reason: String,
 }
 
-/// Most steps of a path: parsers stop at a depth of 128.
+/// Maximum number of segments in a path. Parsers stop at a depth of 128.
 const MAX_STEPS: usize = 64;
 
 impl FromStr for Path {
@@ -48,7 +48,8 @@ impl FromStr for Path {
                 ));
             };
             if let Some(pick) = step.strip_prefix('[') {
-                // The value may hold '/' and ']', so the closing bracket is the one before '/' or the end.
+                // The value may contain '/' and ']', so the closing bracket is the first one that is followed by '/' or
+                // ends the path.
                 let (inside, after) = match pick.split_once("]/") {
                     Some((inside, _)) => (inside, pick.get(inside.len() + 1..).unwrap_or_default()),
                     None => (

@@ -1,4 +1,5 @@
-//! A spec made ready: all its paths in one tree, so that an object is read once, and checks on the values found.
+//! A compiled spec: all its paths merged into one tree, so that each object is parsed once, and the checks on the
+//! extracted values.
 
 use super::{
     check::{Compiled, Expected, Test},
@@ -7,28 +8,29 @@ use super::{
     spec::{Check, Milestone, Op, TrackSpec},
 };
 
-/// Most milestones: each is a bit of a `u64`.
+/// Maximum number of milestones. Each milestone is one bit of a `u64`.
 const MAX_MILESTONES: usize = 64;
-/// Most captures, and most checks of a milestone.
+/// Maximum number of captures, and of checks in one milestone.
 const MAX_PARTS: usize = 64;
 
-/// Slots that every object has; those of the spec follow.
+/// The slots that every plan has. The slots of the spec follow them.
 pub(crate) const UID: usize = 0;
 pub(crate) const NAME: usize = 1;
 pub(crate) const NAMESPACE: usize = 2;
 pub(crate) const RESOURCE_VERSION: usize = 3;
 
-/// Where to stop in an object. A slot gets the JSON text of the value found there.
+/// A node in the tree of paths. If the node has a slot, the slot receives the JSON text of the value at this path.
 #[derive(Debug, Default)]
 pub(crate) struct Node {
     pub(crate) slot: Option<usize>,
     pub(crate) fields: Vec<(Box<str>, Node)>,
-    /// Fields whose names are numbers, as the value may be an array: element, and index in `fields`.
+    /// Fields with numeric names, which also apply if the value is an array: the array index and the index into
+    /// `fields`.
     pub(crate) elements: Vec<(usize, usize)>,
     pub(crate) picks: Vec<PickBy>,
 }
 
-/// Elements of an array, picked by one key.
+/// Selects array elements by the value of one key.
 #[derive(Debug)]
 pub(crate) struct PickBy {
     pub(crate) key: Box<str>,
@@ -45,7 +47,7 @@ impl Node {
         let at = at.unwrap_or_else(|| {
             let at = self.fields.len();
             self.fields.push((name.into(), Self::default()));
-            // RFC 6901: numbers of elements have no leading zeros.
+            // RFC 6901: array indices have no leading zeros.
             if let Ok(element) = name.parse::<usize>()
                 && element.to_string() == name
             {
@@ -88,7 +90,8 @@ pub(crate) struct Plan {
     pub(crate) slots: usize,
     pub(crate) goals: Vec<Goal>,
     pub(crate) captures: Vec<usize>,
-    /// For pods: why the scheduler finds no node. The field goes once there is one.
+    /// For pods: the slot of the scheduler's message about an unschedulable pod. The field is removed once the pod is
+    /// scheduled.
     pub(crate) no_node: Option<usize>,
 }
 
@@ -105,7 +108,7 @@ impl Plan {
             name: spec.name.clone(),
             reason,
         };
-        // In the order of `UID` and the constants that follow it.
+        // The order must match `UID` and the constants after it.
         for path in [
             "/metadata/uid",
             "/metadata/name",
@@ -220,7 +223,7 @@ impl Plan {
         Ok(Compiled { slot, test })
     }
 
-    /// Equal paths share a slot.
+    /// Returns the slot for a path, allocating it if necessary. Equal paths share a slot.
     fn slot(&mut self, path: &str) -> Result<usize, String> {
         let path: Path = path
             .parse()

@@ -1,4 +1,4 @@
-//! Requests for lists and watches.
+//! Builds list and watch requests.
 
 use http::{Request, header};
 use kube::client::Body;
@@ -6,7 +6,7 @@ use kube::client::Body;
 use super::{error::TrackError, options::TrackOptions, spec::TrackSpec};
 use crate::api::root;
 
-/// The path of a spec's objects, and the query that selects them.
+/// The URL path of the tracked objects, and the selectors that filter them.
 #[derive(Clone, Debug)]
 pub(crate) struct Collection {
     pub(crate) path: String,
@@ -20,7 +20,7 @@ impl Collection {
             reason,
         };
         let resource = &spec.resource;
-        // None of these may lead the request to another path.
+        // Validate each component, so that it cannot redirect the request to another path.
         for (what, text, required) in [
             ("group", &resource.group, false),
             ("version", &resource.version, true),
@@ -65,7 +65,7 @@ impl Collection {
         Ok(Self { path, selectors })
     }
 
-    /// A page of a consistent list.
+    /// Builds the request for one page of a consistent list.
     pub(crate) fn list(
         &self,
         options: &TrackOptions,
@@ -79,12 +79,13 @@ impl Collection {
         self.get(&query)
     }
 
-    /// Lists one object for the sake of the list's revision. Without selectors, so that the server need not search.
+    /// Builds a request that lists one object, only to read the list's resource version. It has no selectors, so that
+    /// the server does not need to search.
     pub(crate) fn newest(&self) -> Result<Request<Body>, http::Error> {
         get(format!("{}?limit=1", self.path))
     }
 
-    /// Everything after a revision.
+    /// Builds a request that watches all changes after a resource version.
     pub(crate) fn watch(
         &self,
         resource_version: &str,
@@ -110,7 +111,7 @@ impl Collection {
 fn get(address: String) -> Result<Request<Body>, http::Error> {
     Request::get(address)
         .header(header::ACCEPT, "application/json")
-        // Events of a compressed watch could only be stamped when a whole block is there.
+        // With compression, events could only be timestamped once a whole block has arrived.
         .header(header::ACCEPT_ENCODING, "identity")
         .body(Body::empty())
 }

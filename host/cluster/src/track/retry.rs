@@ -1,10 +1,11 @@
-//! How long to wait after a failure.
+//! Retry backoff after a failed list or watch.
 
 use std::time::Duration;
 
 use crate::api::retry::random_share;
 
-/// Waits that double up to a limit. Half of each is random, so that clients do not come back together.
+/// Exponential backoff with an upper limit. Half of each delay is random jitter, so that clients do not retry at the
+/// same time.
 #[derive(Debug)]
 pub(crate) struct Backoff {
     first: Duration,
@@ -25,7 +26,7 @@ impl Backoff {
         self.failures = 0;
     }
 
-    /// `wish` is the server's `Retry-After`, granted up to the limit.
+    /// Returns the next delay. `retry_after` is the server's `Retry-After`, which is honoured up to the limit.
     pub(crate) fn wait(&mut self, wish: Option<Duration>) -> Duration {
         let doubled = self
             .first

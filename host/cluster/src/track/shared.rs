@@ -1,4 +1,4 @@
-//! What the tracker's thread shares with its handle.
+//! State shared between the tracker's thread and its handle.
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -14,13 +14,13 @@ pub(crate) struct Shared {
     pub(crate) published: watch::Sender<Published>,
 }
 
-/// What waits look at.
+/// The status that waiting callers observe.
 #[derive(Clone, Debug)]
 pub(crate) struct Published {
     pub(crate) counts: Counts,
-    /// The first list is entered and its watch is open.
+    /// The initial list has been applied and the watch is open.
     pub(crate) ready: bool,
-    /// Why the tracker has ended.
+    /// The reason why the tracker has stopped.
     pub(crate) ended: Option<TrackError>,
 }
 
@@ -36,7 +36,7 @@ impl Shared {
         self.publish(&ledger);
     }
 
-    /// Publishes why the tracker has ended. The first reason stays.
+    /// Publishes the reason why the tracker has stopped. Only the first reason is recorded.
     pub(crate) fn end(&self, why: TrackError) {
         self.published.send_modify(|published| {
             published.ended.get_or_insert(why);

@@ -1,4 +1,4 @@
-//! What to track, as a benchmark says it.
+//! The specification of the objects and milestones that a benchmark tracks.
 
 use std::{fmt, str::FromStr};
 
@@ -7,24 +7,24 @@ use serde_json::Value;
 
 #[derive(Clone, Debug)]
 pub struct TrackSpec {
-    /// Begins every message.
+    /// The name that prefixes every error message.
     pub name: String,
     pub resource: ApiResource,
     pub namespaced: bool,
-    /// `None` = all namespaces.
+    /// `None` selects all namespaces.
     pub namespace: Option<String>,
-    /// As kubectl's `--selector`; empty = all.
+    /// Same syntax as kubectl's `--selector`. An empty selector matches all objects.
     pub label_selector: String,
-    /// As kubectl's `--field-selector`; empty = all.
+    /// Same syntax as kubectl's `--field-selector`. An empty selector matches all objects.
     pub field_selector: String,
     /// At most 64.
     pub milestones: Vec<Milestone>,
-    /// Paths whose latest value is kept with each object, as JSON text.
+    /// Paths whose latest value is stored with each object, as JSON text.
     pub capture: Vec<String>,
 }
 
 impl TrackSpec {
-    /// All objects of a resource, without milestones.
+    /// Creates a spec for all objects of a resource, without milestones.
     pub fn new(name: impl Into<String>, resource: ApiResource, namespaced: bool) -> Self {
         Self {
             name: name.into(),
@@ -39,25 +39,25 @@ impl TrackSpec {
     }
 }
 
-/// A state of an object worth a stamp.
+/// An object state for which a timestamp is recorded.
 #[derive(Clone, Debug, Default)]
 pub struct Milestone {
     pub name: String,
-    /// All of them must hold. Without checks the milestone is reached when the object is first seen.
+    /// All checks must pass. Without checks, the milestone is reached when the object is first observed.
     pub checks: Vec<Check>,
-    /// Reached when the object is gone; then there are no checks. An object that is no longer selected is gone, too, as
-    /// in the API server's watches.
+    /// The milestone is reached when the object is deleted, and must have no checks. As in API server watches, an
+    /// object that no longer matches the selectors counts as deleted.
     pub deleted: bool,
-    /// Path of the field in which the API writes the time of this milestone (RFC 3339).
+    /// The path of the field in which the API records the time of this milestone (RFC 3339).
     pub api_time: Option<String>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Check {
-    /// See [`super::Path`]. A field that is null is absent.
+    /// See [`super::Path`]. A null field counts as absent.
     pub path: String,
     pub op: Op,
-    /// Null for operators that need no value.
+    /// Null for operators that take no value.
     pub value: Value,
 }
 
@@ -75,18 +75,18 @@ impl Check {
 pub enum Op {
     Exists,
     Absent,
-    /// Numbers compare by value, the rest as JSON.
+    /// Numbers are compared by value, and everything else as JSON.
     Equals,
-    /// Holds if the field is absent, as in Kubernetes selectors.
+    /// Also passes if the field is absent, as in Kubernetes selectors.
     NotEquals,
-    /// The value is an array.
+    /// The field equals an element of `value`, which is an array.
     OneOf,
     AtLeast,
     AtMost,
-    /// Equals the field at the path in `value`, which must exist. An absent left side counts as 0, as
-    /// `status.readyReplicas` is left out while it is 0.
+    /// The field equals the field at the path in `value`, which must exist. An absent left side counts as 0, because
+    /// `status.readyReplicas` is omitted while it is 0.
     EqualsField,
-    /// Not below the number at the path in `value`; an absent left side counts as 0.
+    /// The field is at least the number at the path in `value`. An absent left side counts as 0.
     AtLeastField,
 }
 

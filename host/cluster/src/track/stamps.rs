@@ -1,4 +1,4 @@
-//! When the run asked for each object, and when it had the answer.
+//! The request and response times of the objects that a run created.
 
 use std::{
     borrow::Cow,
@@ -10,20 +10,20 @@ use parking_lot::Mutex;
 
 use crate::api::Resource;
 
-/// Nanoseconds since the start of the run.
+/// The timing of a create request, in nanoseconds since the start of the run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamp {
-    /// When the first try was sent.
+    /// The time at which the first attempt was sent.
     pub sent_ns: u64,
-    /// When the answer was read to its end.
+    /// The time at which the response was fully read.
     pub answered_ns: u64,
 }
 
-/// Stamps of everything that a run created, by resource, namespace, name and UID: an object that is created again under
-/// the same name is another one.
+/// The request timings of all objects that a run created, keyed by resource, namespace, name and UID. An object that is
+/// recreated under the same name is a different object.
 ///
-/// The four are kept as 128 bits of keyed hash, so that an object costs at most 75 bytes however long its name is. Two
-/// of a million objects share a hash with a probability of 10^-27.
+/// The key is stored as a 128-bit keyed hash, so an object costs at most 75 bytes regardless of the length of its name.
+/// The probability of a collision among a million objects is 10^-27.
 #[derive(Debug, Default)]
 pub struct Stamps {
     keys: [RandomState; 2],
@@ -31,7 +31,7 @@ pub struct Stamps {
 }
 
 impl Stamps {
-    /// `namespace` is empty for kinds without one, `uid` if the server gives none.
+    /// `namespace` is empty for cluster-scoped kinds. `uid` is empty if the server assigns none.
     pub fn get(
         &self,
         resource: &Resource,
@@ -43,7 +43,7 @@ impl Stamps {
         self.stamps.lock().get(&key).copied()
     }
 
-    /// Keeps the first stamp of an object: a later apply did not create it.
+    /// Records an object's timing. The first timing wins, because a later apply did not create the object.
     pub(crate) fn put(
         &self,
         resource: &Resource,
@@ -75,7 +75,7 @@ impl Stamps {
     }
 }
 
-/// Stands for the UID of an object without one, as some aggregated APIs serve them.
+/// Returns a substitute UID for an object that has none, as with some aggregated APIs.
 pub(crate) fn uid_by_name(namespace: &str, name: &str) -> String {
     format!("{namespace}/{name}")
 }

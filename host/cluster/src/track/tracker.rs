@@ -1,4 +1,4 @@
-//! A running tracker, as its user holds it.
+//! The handle of a running tracker.
 
 use std::{ops::Range, sync::Arc, time::Instant};
 
@@ -21,9 +21,9 @@ use super::{
 };
 use crate::api::client::{Connections, connect};
 
-/// A tracker has connections and a thread of its own, so that nothing else delays its stamps.
+/// A tracker has dedicated connections and a dedicated thread, so that other work does not delay its timestamps.
 ///
-/// Dropping a tracker ends its watch; [`Tracker::stop`] ends it and keeps the records.
+/// Dropping a tracker ends its watch. [`Tracker::stop`] ends the watch and retains the records.
 #[derive(Debug)]
 pub struct Tracker {
     shared: Arc<Shared>,
@@ -32,12 +32,12 @@ pub struct Tracker {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Waited {
-    /// False if the deadline came first.
+    /// False if the deadline passed first.
     pub reached: bool,
     pub counts: Counts,
 }
 
-/// Publishes the end of a tracker even if its thread panics.
+/// Publishes that the tracker has stopped, even if its thread panics.
 struct LastWords(Arc<Shared>);
 
 impl Drop for LastWords {
@@ -47,8 +47,9 @@ impl Drop for LastWords {
 }
 
 impl Tracker {
-    /// Returns when all objects that exist are entered (with [`super::Stamp::initial`]) and the watch is open: everything that
-    /// happens from now on is seen. Stamps count from `epoch`. Needs a tokio runtime with time, of any kind.
+    /// Starts a tracker. Returns once all existing objects are recorded (with [`super::MilestoneTimestamp::initial`])
+    /// and the watch is open, so that every later change is observed. Timestamps are relative to `epoch`. Requires a
+    /// tokio runtime of any kind with the time driver enabled.
     pub async fn start(
         target: Target,
         spec: &TrackSpec,
@@ -124,7 +125,7 @@ impl Tracker {
             .spawn(move || {
                 let last_words = LastWords(Arc::clone(&shared));
                 let end = runtime.block_on(async {
-                    // Inside the runtime, as the client starts tasks.
+                    // Connect inside the runtime, because the client spawns tasks.
                     let client = match connect(&target, Connections::Pinged(options.ping)) {
                         Ok(client) => client,
                         Err(error) => return fail(&name, error.to_string()),
@@ -139,13 +140,13 @@ impl Tracker {
                     );
                     tokio::select! {
                         error = follower.run() => error,
-                        // Also ends when the handle is dropped.
+                        // This also completes when the handle is dropped.
                         _ = stopped.wait_for(|stop| *stop) => TrackError::Stopped,
                     }
                 });
                 shared.end(end);
                 drop(last_words);
-                // Does not wait for name look-ups that are under way.
+                // Do not wait for DNS lookups that are in progress.
                 runtime.shutdown_background();
             })
             .map_err(|error| fail(&thread_name, error.to_string()))?;
@@ -156,7 +157,7 @@ impl Tracker {
         self.shared.published.borrow().counts.clone()
     }
 
-    /// `None` while the tracker runs.
+    /// Returns the reason why the tracker has stopped, or `None` while it is running.
     pub fn ended(&self) -> Option<TrackError> {
         self.shared.published.borrow().ended.clone()
     }
@@ -179,12 +180,12 @@ impl Tracker {
         self.wait_for(deadline, is_reached).await
     }
 
-    /// Waits until no object is left.
+    /// Waits until all tracked objects have been deleted.
     pub async fn wait_gone(&self, deadline: Instant) -> Result<Waited, TrackError> {
         self.wait_for(deadline, |counts| counts.alive == 0).await
     }
 
-    /// Calls `wanted` whenever the counts have changed, until it returns true.
+    /// Calls `condition` whenever the counts change, until it returns true.
     pub async fn wait_for(
         &self,
         deadline: Instant,
@@ -207,18 +208,18 @@ impl Tracker {
         }
     }
 
-    /// In the order in which objects were first seen. A range beyond the end is cut. Take some thousands at a time,
-    /// since no event is entered meanwhile.
+    /// Returns records in the order in which the objects were first observed. The range is clamped to the number of
+    /// objects. Request a few thousand at a time, because no events are applied during the call.
     pub fn objects(&self, range: Range<usize>) -> Vec<ObjectRecord> {
         self.shared.ledger.lock().objects(range)
     }
 
-    /// [`Tracker::stop`] without waiting for the end.
+    /// Like [`Tracker::stop`], but does not wait for the watch to end.
     pub fn stop_soon(&self) {
         self.stop.send_replace(true);
     }
 
-    /// Ends the watch and waits until it has ended. Records and counts stay; other waits fail with
+    /// Ends the watch and waits until it has ended. Records and counts remain available. Pending waits fail with
     /// [`TrackError::Stopped`].
     pub async fn stop(&self) {
         self.stop_soon();

@@ -1,4 +1,4 @@
-//! Why a pod does not run, from its status.
+//! Diagnoses from a pod's status why the pod is not running.
 
 use serde_json::Value;
 
@@ -7,9 +7,9 @@ use crate::api::json::{items_of, text_of};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Trouble {
     pub pod: String,
-    /// As Kubernetes says it: `ImagePullBackOff`, `CrashLoopBackOff`, `Unschedulable`, …
+    /// The reason reported by Kubernetes: `ImagePullBackOff`, `CrashLoopBackOff`, `Unschedulable`, …
     pub reason: String,
-    /// What Kubernetes says about the reason, and how the container ended.
+    /// The message reported by Kubernetes, and how the container terminated.
     pub message: String,
 }
 
@@ -23,10 +23,10 @@ impl std::fmt::Display for Trouble {
     }
 }
 
-/// Reasons to wait that are no trouble.
+/// Waiting reasons that are part of a normal start.
 const COMING_UP: &[&str] = &["ContainerCreating", "PodInitializing"];
 
-/// `None` for a pod that is being created, runs or has succeeded.
+/// Returns `None` for a pod that is being created, is running or has succeeded.
 pub fn trouble(pod: &Value) -> Option<Trouble> {
     let status = &pod["status"];
     let of = |reason: String, message: String| {

@@ -1,10 +1,10 @@
-//! Sets of objects that fill a server: ConfigMaps, Secrets, DaemonSets, Pods and Events under kperf's names and labels.
+//! Data sets that populate a cluster: ConfigMaps, Secrets, DaemonSets, Pods and Events with kperf's names and labels.
 //!
 //! ```text
-//! DataSpec → kind (names, labels) → object → add, delete: at a pace      list: sets by the names of their objects
+//! DataSpec → kind (names, labels) → object → add, delete (rate-limited)      list: finds sets by object name
 //! ```
 //!
-//! Members of a set are known by their names: labels may be gone, since a PUT replaces them.
+//! The members of a set are identified by name, because a PUT may have replaced their labels.
 
 mod kind;
 mod list;
@@ -19,34 +19,34 @@ pub use work::{DataError, add, delete};
 
 use crate::api::is_namespace;
 
-/// Largest payload of an object, bytes: the server takes no objects much larger than this.
+/// Maximum payload size of an object, in bytes. The API server rejects objects that are much larger.
 const MAX_SIZE: u64 = 1 << 20;
-/// Longest name of a set, which is the value of a label and a part of names.
+/// Maximum length of a set's name, which is used as a label value and in object names.
 const MAX_NAME: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DataSpec {
     pub kind: DataKind,
-    /// Created if there is none.
+    /// Created if it does not exist.
     pub namespace: String,
     pub name: String,
     pub total: u64,
-    /// Payload of each object, bytes; DaemonSets have none.
+    /// The payload size of each object, in bytes. DaemonSets have no payload.
     pub size: u64,
-    /// Objects with the same `ownerID`; at most this many are created at the same time.
+    /// The number of objects with the same `ownerID`. At most this many objects are created concurrently.
     pub group_size: u64,
-    /// Pods only: no scheduler looks at them.
+    /// Pods only: no scheduler handles the pods.
     pub is_unscheduled: bool,
     /// Events only: `reason`.
     pub reason: String,
     /// Events only: `type`.
     pub event_type: String,
-    /// Events only: kind and name of the object they are about, in the same namespace.
+    /// Events only: the kind and name of the involved object, which is in the same namespace.
     pub involved: (String, String),
 }
 
 impl DataSpec {
-    /// With kperf's defaults.
+    /// Creates a spec with kperf's defaults.
     pub fn new(kind: DataKind, name: impl Into<String>) -> Self {
         Self {
             kind,

@@ -1,13 +1,14 @@
-//! Pools of virtual nodes, which KWOK plays: made, found by their labels, removed.
+//! Pools of virtual nodes simulated by KWOK: creation, lookup by label, and deletion.
 //!
 //! ```text
-//! PoolSpec → add: shared → controller (record, account, KWOK) → node, at a pace → wait until ready
-//!            list: records, nodes and controllers      delete: nodes → pods on them → controllers → shared
+//! add:    PoolSpec → shared → controller (record, ServiceAccount, KWOK) → nodes (rate-limited) → wait until ready
+//! list:   records, nodes and controllers
+//! delete: nodes → their pods → controllers → shared
 //! ```
 //!
-//! All state is in the cluster: a ConfigMap records what was asked for, and labels say to which pool an object belongs.
-//! No object has the state of two pools, so that they cannot conflict; what pools share belongs to none of them. Pools
-//! that kperf made are left alone.
+//! All state is in the cluster: a ConfigMap, the pool's *record*, stores the requested spec, and labels identify the
+//! pool of each object. No object contains the state of two pools, so pools cannot conflict. Shared objects belong to
+//! no pool. Pools that kperf created are never modified.
 
 mod add;
 mod claim;
@@ -43,16 +44,16 @@ pub fn side_effects_warning(nodes: u64) -> String {
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct PoolOptions {
-    /// Nodes created a second; 0 = as fast as the server answers twenty at a time.
+    /// Nodes created per second. 0 disables the rate limit, with up to 20 concurrent requests.
     pub rate_per_sec: f64,
-    /// Nodes that are due at once at the start.
+    /// The number of nodes that may be created immediately at the start.
     pub burst: u32,
-    /// Longest time until all nodes are ready, or gone.
+    /// Timeout for all nodes to become ready, or to be deleted.
     pub timeout: Duration,
 }
 
 impl Default for PoolOptions {
-    /// Half an hour, as in kperf.
+    /// The timeout is 30 minutes, as in kperf.
     fn default() -> Self {
         Self {
             rate_per_sec: 100.0,
@@ -64,7 +65,7 @@ impl Default for PoolOptions {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PoolEvent {
-    /// Controllers are created; nodes follow when these run.
+    /// The controllers are being created. The nodes follow once the controllers are running.
     Controllers {
         count: u32,
     },
@@ -72,18 +73,18 @@ pub enum PoolEvent {
         done: u64,
         total: u64,
     },
-    /// All nodes are created, but not all are ready.
+    /// All nodes have been created, but not all are ready.
     Waiting {
         ready: u32,
         total: u32,
     },
-    /// No node has got ready for a while.
+    /// No node has become ready for a while.
     Trouble {
-        /// What the controllers' pods say.
+        /// The status of the controller pods.
         why: String,
     },
     Deleting {
-        /// `12 nodes`, `30 pods`.
+        /// The remaining objects, for example `12 nodes` or `30 pods`.
         left: String,
     },
 }

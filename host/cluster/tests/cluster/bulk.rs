@@ -106,7 +106,7 @@ async fn five_hundred_at_a_pace() {
     let began = Instant::now();
     bulk.push(creations(500)).await.unwrap();
     let outcome = bulk.finish().await;
-    // 400 of them wait for their turn. A pace is never too fast, however slow the machine.
+    // 400 actions exceed the burst and are rate-limited. The lower bound holds however slow the machine is.
     assert!(began.elapsed() >= Duration::from_millis(400));
     assert_eq!(
         (outcome.actions, outcome.succeeded, outcome.failed),
@@ -137,7 +137,7 @@ async fn five_hundred_at_a_pace() {
 async fn actions_run_in_parallel_up_to_the_bound() {
     let test = TestCluster::start().await;
     let session = with_namespace(&test, "", Stop::new()).await;
-    // Asks for the kind beforehand, so that only the creations wait.
+    // Run discovery first, so that only the create requests are delayed.
     session.cluster().kind("v1", "ConfigMap").await.unwrap();
     test.sim.faults().set("latency=200ms".parse().unwrap());
     let bulk = Bulk::start(
@@ -191,7 +191,7 @@ async fn what_finds_no_place_is_late() {
     let outcome = bulk.finish().await;
     assert_eq!(outcome.late, 4);
     let series = &outcome.phase.series[0];
-    // The last action was due after 4 ms and answered after 500.
+    // The last action was scheduled at 4 ms and completed after 500 ms.
     assert!(series.response_time.max() >= 480_000_000);
     assert!(series.response_time.max() > series.service_time.max());
 }
@@ -228,7 +228,7 @@ async fn operations_of_an_action_are_done_in_turn() {
                 ),
                 Operation::of_manifest(Change::Apply, configmap("mine", &name).to_string()),
                 named(Change::Delete, &name, ""),
-                // Deleted already, which is no failure.
+                // Deleting an object that is already deleted is not a failure.
                 named(Change::Delete, &name, ""),
             ]);
             action
@@ -308,7 +308,7 @@ async fn a_denied_operation_ends_it() {
     let bulk = Bulk::start(&session, &options()).unwrap();
     bulk.push(vec![creation("ns-0", "x")]).await.unwrap();
     let refused = loop {
-        // The bulk meets the refusal in the background.
+        // The operation is denied asynchronously, so only a later push reports the error.
         if let Err(refused) = bulk.push(vec![creation("ns-0", "x")]).await {
             break refused;
         }
@@ -365,7 +365,7 @@ async fn a_stop_ends_it_and_keeps_what_was_done() {
     actions[3].at_ns = 3_600_000_000_000;
     bulk.push(actions).await.unwrap();
     while session.stamps().len() < 4 {
-        // Three objects of the bulk, and the namespace.
+        // Wait for three objects of the bulk, plus the namespace.
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     stop.stop();

@@ -17,7 +17,8 @@ use crate::{
 const LONG: Duration = Duration::from_secs(60);
 const GRANTS: &str = "create:*.* create:customresourcedefinitions.apiextensions.k8s.io";
 
-/// Creates objects of several kinds, inside and outside the run's namespaces, and some that are not the run's.
+/// Creates objects of several kinds inside and outside the run's namespaces, and some objects that do not belong to the
+/// run.
 async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects {
     let session = test.session("r1", GRANTS);
     session.create_namespace("mine-a", &[]).await.unwrap();
@@ -40,7 +41,7 @@ async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects
     ] {
         session.create(&manifest.to_string()).await.unwrap();
     }
-    // Objects of another run, and of none.
+    // Objects that belong to another run, or to no run.
     let other = test.session("r1-other", GRANTS);
     other.create_namespace("theirs", &[]).await.unwrap();
     other
@@ -181,7 +182,7 @@ async fn a_server_that_is_gone_is_an_error_in_time() {
         let began = Instant::now();
         let within = Duration::from_secs(2);
         let report = clean(&cluster, &run(), recorded, within, |_| {}).await;
-        // With room for a machine that is busy; it must not be a request's own deadline of a minute.
+        // The margin allows for a busy machine, but is below the one-minute timeout of a single request.
         assert!(began.elapsed() < Duration::from_secs(30));
         assert!(!report.is_complete());
         assert!(
@@ -280,7 +281,7 @@ async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
     assert_eq!(found, ["ns-0"]);
 }
 
-/// The test's cluster behind a server that judges requests.
+/// Returns a client that reaches the test cluster through the fault-injecting proxy.
 async fn behind(
     test: &TestCluster,
     judge: impl Fn(&str) -> Verdict + Send + Sync + 'static,
@@ -312,7 +313,7 @@ async fn what_may_not_be_listed_goes_with_its_namespace() {
         })
         .await;
         let recorded = is_recorded.then_some(&objects);
-        // The second clean-up finds no namespace any more.
+        // In the second cleanup, the namespace no longer exists.
         for _ in 0..2 {
             let report = clean(&cluster, &run(), recorded, LONG, |_| {}).await;
             assert!(report.is_complete(), "{report:?}");
@@ -329,7 +330,7 @@ async fn what_may_not_be_listed_outside_is_an_error() {
     let test = TestCluster::start_plain().await;
     let session = test.session("r1", "create:secrets@ns-0");
     session.create_namespace("mine", &[]).await.unwrap();
-    // The namespace is another user's, although the run asked for it.
+    // The namespace belongs to another user, although the run tried to create it.
     session.create_namespace("ns-0", &[]).await.unwrap_err();
     session.create(&secret("ns-0")).await.unwrap();
     let cluster = behind(&test, |request| {
@@ -392,7 +393,8 @@ async fn namespaces_that_may_not_be_listed_are_deleted_by_name() {
 #[tokio::test]
 async fn what_comes_after_the_first_look_is_found() {
     let test = TestCluster::start_plain().await;
-    // The creation gets no answer. The first list is empty, but before its answer arrives the object exists.
+    // The create request gets no response. The first list is empty, but the object is created before the list response
+    // arrives.
     let (hold, mut held) = mpsc::unbounded_channel();
     let first = std::sync::Mutex::new(Some(hold));
     let cluster = behind(&test, move |request| {
@@ -440,7 +442,7 @@ async fn what_only_has_the_label_is_left_alone() {
         .delete(&maps, "ns-0", "replaced", &Default::default())
         .await
         .unwrap();
-    // In the run's own namespace every object is the run's.
+    // Every object in the run's own namespace belongs to the run.
     for (namespace, name) in [("ns-0", "replaced"), ("ns-0", "theirs"), ("mine", "x")] {
         let mut object = configmap(namespace, name);
         object["metadata"]["labels"] = json!({RUN_LABEL: "r1"});

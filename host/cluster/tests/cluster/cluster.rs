@@ -1,4 +1,4 @@
-//! A simulator, and sessions on it.
+//! Test harness: a simulator, and sessions that connect to it.
 
 use std::{sync::Arc, time::Duration, time::Instant};
 
@@ -22,7 +22,7 @@ impl TestCluster {
         Self::start_with(SimConfig::default().tls).await
     }
 
-    /// Without TLS, so that a [`crate::rights::judged`] server can stand in front of it.
+    /// Starts the simulator without TLS, so that [`crate::fault_proxy::proxied_cluster`] can intercept its requests.
     pub(crate) async fn start_plain() -> Self {
         Self::start_with(false).await
     }
@@ -48,12 +48,12 @@ impl TestCluster {
         Self { sim, cluster }
     }
 
-    /// A session with these grants, separated by white space.
+    /// Creates a session with these whitespace-separated grants.
     pub(crate) fn session(&self, run: &str, grants: &str) -> Arc<Session> {
         self.session_until(run, grants, Stop::new())
     }
 
-    /// A session of a stranger's benchmark.
+    /// Creates a session for an untrusted benchmark.
     pub(crate) fn stranger(&self, run: &str, grants: &str) -> Arc<Session> {
         stranger_on(&self.cluster, run, grants, Stop::new())
     }
@@ -62,7 +62,7 @@ impl TestCluster {
         session_on(&self.cluster, run, grants, stop)
     }
 
-    /// Names of all objects of a kind.
+    /// Lists the names of all objects of a kind.
     pub(crate) async fn names(&self, api_version: &str, kind: &str) -> Vec<String> {
         let resource = self.cluster.kind(api_version, kind).await.unwrap();
         let objects = self
@@ -77,12 +77,12 @@ impl TestCluster {
     }
 }
 
-/// A session of a bundled benchmark with these grants, separated by white space.
+/// Creates a session for a built-in benchmark with these whitespace-separated grants.
 pub(crate) fn session_on(cluster: &Cluster, run: &str, grants: &str, stop: Stop) -> Arc<Session> {
     Arc::new(new_session(cluster, run, grants, stop, true))
 }
 
-/// A session of a stranger's benchmark.
+/// Creates a session for an untrusted benchmark.
 pub(crate) fn stranger_on(cluster: &Cluster, run: &str, grants: &str, stop: Stop) -> Arc<Session> {
     Arc::new(new_session(cluster, run, grants, stop, false))
 }

@@ -55,7 +55,7 @@ async fn sets_of_every_kind_come_and_go() {
         .await
         .unwrap();
         assert_eq!(progress.into_inner(), 7);
-        // The same set once more, and another one whose name begins the same.
+        // Add the same set again, and another set whose name has the same prefix.
         add(cluster, &spec).await.unwrap();
         let other = DataSpec {
             total: 1,
@@ -90,7 +90,7 @@ async fn sets_of_every_kind_come_and_go() {
     }
 }
 
-/// kperf's `put` requests do the same.
+/// kperf's `put` requests remove the labels in the same way.
 #[tokio::test]
 async fn labels_that_a_put_dropped_are_not_missed() {
     let test = TestCluster::start().await;
@@ -124,7 +124,8 @@ async fn what_only_looks_like_a_member_is_left_alone() {
     let cluster = &test.cluster;
     let maps = cluster.kind("v1", "ConfigMap").await.unwrap();
     let sets = cluster.kind("apps/v1", "DaemonSet").await.unwrap();
-    // The label of an object says that it is of another set; a DaemonSet with such a name may be another user's.
+    // The ConfigMap's label assigns it to another set. An unlabelled DaemonSet with a matching name may belong to
+    // another user.
     let map = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
         "name": "runkperf-cm-x-99", "namespace": "default", "labels": {"cmName": "y"},
     }});
@@ -176,7 +177,7 @@ async fn a_namespace_that_was_made_for_nothing_goes_again() {
     }
 }
 
-/// False while the namespace is being deleted.
+/// True if the namespace exists and is not terminating.
 async fn is_there(cluster: &Cluster, namespace: &str) -> bool {
     let namespaces = cluster.kind("v1", "Namespace").await.unwrap();
     match cluster.get(&namespaces, "", namespace).await {

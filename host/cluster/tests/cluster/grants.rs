@@ -49,7 +49,7 @@ async fn own_namespaces_are_free_and_others_are_not() {
     let denied = session.get("v1", "Secret", "mine", "x").await.unwrap_err();
     assert!(denied.message.contains("get:secrets@mine"), "{denied}");
 
-    // A name that would lead into another namespace.
+    // A name that would traverse into another namespace.
     let failure = session
         .get("v1", "ConfigMap", "mine", "../../ns-0/configmaps/cm-0")
         .await
@@ -68,7 +68,7 @@ async fn a_namespace_is_waited_for() {
     let session = test.session("r1", "");
     session.create_namespace("mine", &[]).await.unwrap();
     session.delete_namespace("mine").await.unwrap();
-    // From now on the name may be another user's.
+    // From now on, another user may create a namespace with this name.
     let denied = session
         .create(&configmap("mine", "x").to_string())
         .await
@@ -94,7 +94,7 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
     );
     let label = |object: &serde_json::Value| object["metadata"]["labels"][RUN_LABEL].clone();
 
-    // Apply: another user's object gets no label, a new one does.
+    // Apply: another user's object does not get the label, but a new object does.
     let theirs = json!({
         "apiVersion": "v1", "kind": "ConfigMap",
         "metadata": {"namespace": "ns-0", "name": "cm-0", "labels": {RUN_LABEL: "r1"}}, "data": {"z": "1"},
@@ -110,7 +110,7 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
         assert_eq!(label(&ours), "r1");
     }
 
-    // Update: the label stays as it was.
+    // Update: the label is unchanged.
     let mut whole = session
         .get("v1", "ConfigMap", "ns-0", "cm-0")
         .await
@@ -126,7 +126,7 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
     let stored = session.update(&ours.to_string()).await.unwrap();
     assert_eq!(label(&stored), "r1");
 
-    // Patch: refused.
+    // Patch: denied.
     for (patch_type, patch) in [
         (
             PatchType::Merge,
@@ -152,7 +152,7 @@ async fn the_label_does_not_get_onto_what_is_not_ours() {
         assert!(failure.message.contains(RUN_LABEL), "{failure}");
     }
 
-    // A selector of the plugin's own does not widen what is deleted.
+    // The plugin's own selector cannot extend the deletion to other objects.
     let scope = Scope {
         namespace: "ns-0".into(),
         ..Scope::default()
@@ -238,10 +238,10 @@ async fn a_namespace_that_went_is_remembered() {
     assert_eq!(timeout.code, Code::Timeout, "{timeout}");
     session.delete_namespace("a").await.unwrap();
     let long = std::time::Duration::from_secs(30);
-    // First one namespace is known to be gone, then both are.
+    // In the first call one namespace is already known to be deleted; in the second call both are.
     session.namespaces_gone(&both, long).await.unwrap();
     session.namespaces_gone(&both, long).await.unwrap();
-    // Another user's namespace has the same name.
+    // Another user creates a namespace with the same name.
     test.session("r2", "")
         .create_namespace("a", &[])
         .await
@@ -254,7 +254,7 @@ async fn a_namespace_that_went_is_remembered() {
         .await
         .unwrap_err();
     assert_eq!(denied.code, Code::Denied);
-    // The run's own once more.
+    // A recreated namespace belongs to the run again.
     session.create_namespace("b", &[]).await.unwrap();
     session.delete_namespace("b").await.unwrap();
 }
@@ -295,7 +295,7 @@ async fn a_namespace_taken_over_is_not_owned() {
     let test = TestCluster::start().await;
     let session = test.session("r1", "");
     session.create_namespace("mine", &[]).await.unwrap();
-    // The session does not hear of this deletion.
+    // The session does not know about this deletion.
     let namespaces = test.cluster.kind("v1", "Namespace").await.unwrap();
     test.cluster
         .delete(&namespaces, "", "mine", &Default::default())

@@ -1,4 +1,4 @@
-//! Setup work, bulks and clean-up against the simulator.
+//! Tests of setup operations, bulk operations and cleanup against the simulator.
 #![allow(
     clippy::unwrap_used,
     clippy::panic,

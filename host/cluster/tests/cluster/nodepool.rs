@@ -29,7 +29,7 @@ fn spec(name: &str, nodes: u32) -> PoolSpec {
     }
 }
 
-/// Hosts move their work between threads, so that futures must be `Send`.
+/// The host moves futures between threads, so they must be `Send`.
 fn sendable<T: Send>(work: T) -> T {
     work
 }
@@ -86,7 +86,7 @@ async fn is_there(cluster: &Cluster, namespace: &str) -> bool {
     }
 }
 
-/// True if a namespace is gone after a while.
+/// Waits up to 30 seconds for a namespace to be deleted. Returns false on timeout.
 async fn goes(cluster: &Cluster, namespace: &str) -> bool {
     for _ in 0..600 {
         if !is_there(cluster, namespace).await {
@@ -127,7 +127,7 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
             total: 25
         })
     );
-    // The same pool again is no error, and creates nothing.
+    // Adding the same pool again succeeds and creates nothing.
     let again = add(cluster, &a).await.unwrap();
     assert_eq!((again.created, again.found, again.existed), (0, 25, true));
 
@@ -152,7 +152,7 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
 
     let deleted = delete(cluster, "a").await.unwrap();
     assert_eq!((deleted.nodes, deleted.existed), (25, true));
-    // The other pool is as it was, and what both use is there.
+    // The other pool is unchanged, and the shared objects still exist.
     assert_eq!(nodes(cluster).await.len(), 3);
     assert_eq!(
         in_namespace(cluster, "apps/v1", "StatefulSet").await,
@@ -181,13 +181,13 @@ async fn a_pool_is_made_once_listed_and_goes_without_a_trace() {
             "{left:?}"
         );
     }
-    // The last pool took the namespace along; seeded nodes stay.
+    // Deleting the last pool deletes the namespace. The seeded nodes remain.
     assert!(goes(cluster, NAMESPACE).await);
     assert_eq!(
         names(cluster, "v1", "Node", &Scope::default()).await.len(),
         2
     );
-    // A new pool finds its place again.
+    // A new pool recreates the namespace.
     add(cluster, &spec("b", 1)).await.unwrap();
 }
 
@@ -265,13 +265,13 @@ async fn another_shape_and_foreign_names_are_refused() {
         error.to_string(),
         "nodepool a already exists, with nodes=2 (not 3); give it the same shape, or delete it first (`vc nodepool delete a`)"
     );
-    // Seeded nodes have the names that a pool `node` would give its own.
+    // The seeded nodes have the names that a pool named `node` would use.
     let error = add(cluster, &spec("node", 2)).await.unwrap_err();
     assert!(
         matches!(&error, PoolError::Foreign { what, .. } if what.starts_with("node node-")),
         "{error}"
     );
-    // Nodes of kperf's own.
+    // A node created by kperf.
     let resource = cluster.kind("v1", "Node").await.unwrap();
     let node = json!({"apiVersion": "v1", "kind": "Node", "metadata": {
         "name": "k-0", "labels": {"type": "kperf-virtualnodes", "alpha.kperf.io/nodepool": "k"},
@@ -287,7 +287,7 @@ async fn another_shape_and_foreign_names_are_refused() {
     let pools = nodepool::list(cluster, &Stop::new()).await.unwrap();
     let k = pools.iter().find(|pool| pool.name == "k").unwrap();
     assert_eq!((k.status, k.nodes), (PoolStatus::NotManaged, 1));
-    // Looking created nothing.
+    // The failed attempts created nothing.
     assert_eq!(
         in_namespace(cluster, "v1", "ServiceAccount").await,
         ["a".to_owned()].into()
@@ -323,7 +323,7 @@ async fn what_is_missing_is_made_again() {
 async fn a_node_that_nobody_plays_is_waited_for_in_vain() {
     let test = TestCluster::start().await;
     let cluster = &test.cluster;
-    // The node's condition stays as the test sets it.
+    // The node keeps the condition that the test sets.
     add(cluster, &spec("a", 1)).await.unwrap();
     let resource = cluster.kind("v1", "Node").await.unwrap();
     let mut node: Value = cluster.get(&resource, "", "a-0").await.unwrap();
@@ -394,7 +394,7 @@ async fn of_two_who_want_a_pool_one_gets_it() {
         error.to_string().contains("vc nodepool delete a"),
         "{error}"
     );
-    // Without its record the pool is still in use.
+    // Without its record, the pool still counts as in use.
     let records = cluster.kind("v1", "ConfigMap").await.unwrap();
     cluster
         .delete(&records, NAMESPACE, "a", &Default::default())
@@ -412,7 +412,7 @@ async fn of_two_who_want_a_pool_one_gets_it() {
     );
 }
 
-/// After an error the caller has nothing to delete, so nothing may be left.
+/// After an error the caller has nothing to delete, so the claim must leave no objects.
 #[tokio::test]
 async fn a_claim_that_fails_leaves_nothing() {
     let test = TestCluster::start().await;
@@ -426,7 +426,7 @@ async fn a_claim_that_fails_leaves_nothing() {
     assert!(goes(cluster, NAMESPACE).await);
 }
 
-/// The pools of a run that was killed must be found.
+/// The pools of a killed run must be discoverable.
 #[tokio::test]
 async fn a_claimed_pool_says_whose_it_is() {
     let test = TestCluster::start().await;
@@ -442,13 +442,13 @@ async fn a_claimed_pool_says_whose_it_is() {
     claim(cluster, &spec("a", 2)).await.unwrap();
     let a = [(of_it.clone(), "a".to_owned())];
     assert_eq!(whose(None).await, a);
-    // [`nodepool::add`] applies the same record. A pool without a claim has no run.
+    // `nodepool::add` applies the same record. An unclaimed pool belongs to no run.
     add(cluster, &spec("a", 2)).await.unwrap();
     add(cluster, &spec("b", 1)).await.unwrap();
     assert_eq!(whose(None).await, a);
     assert_eq!(whose(Some(&of_it)).await, a);
     assert_eq!(whose(Some(&of_another)).await, []);
-    // Objects that a run created are deleted one by one; a pool is not.
+    // Cleanup deletes a run's objects one by one, but must not touch a pool.
     let within = Duration::from_secs(30);
     let report = cleanup::clean(cluster, &of_it, None, within, |_| {}).await;
     assert!(
@@ -478,7 +478,8 @@ async fn pods_of_a_real_node_with_a_name_of_the_pool_stay() {
         .await
         .into_iter()
         .collect();
-    // The real node is called `<pool>-<i>`, as `node-0`, and the record has that name, as it came before the node.
+    // The real node is named `<pool>-<i>`, such as `node-0`. The record covers that name, as if it had been created
+    // before the node.
     let (pool, _) = nodes[0].rsplit_once('-').unwrap();
     let before = pods().await;
     assert!(before > 0, "{nodes:?}");

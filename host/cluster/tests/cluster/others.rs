@@ -1,4 +1,4 @@
-//! Changes of objects that are not the run's delete nothing and open no namespace.
+//! Changes to objects that the run does not own must not delete anything or weaken a namespace's Pod Security level.
 
 use kperf_cluster::{
     RUN_LABEL, Session,
@@ -40,7 +40,7 @@ const THEIRS: (&str, &str, &str) = ("ConfigMap", "ns-0", "cm-0");
 #[tokio::test]
 async fn a_change_is_made_to_what_was_looked_at() {
     let test = TestCluster::start_plain().await;
-    // While the run looks at what its patch would do, the annotations that it copies become others.
+    // During the dry run of the patch, another client changes the annotations that the patch copies.
     let (hold, mut held) = mpsc::unbounded_channel();
     let first = std::sync::Mutex::new(Some(hold));
     let judge = move |request: &str| {
@@ -242,7 +242,7 @@ async fn a_stricter_cluster_is_not_overruled() {
         .await
         .unwrap();
     assert!(level(&session, "r1-mine").await.is_null());
-    // A later change does not, either.
+    // A later patch cannot override it either.
     let body = json!({"metadata": {"labels": {ENFORCE: "baseline"}}});
     let denied = patch(
         &session,
@@ -252,7 +252,7 @@ async fn a_stricter_cluster_is_not_overruled() {
     )
     .await;
     assert_eq!(denied.unwrap_err().code, Code::Denied);
-    // The session asked with a dry run, so there is no other pod.
+    // The session probed with a dry run, so no pod was created.
     assert_eq!(test.names("v1", "Pod").await.len(), 1);
     session
         .create(&configmap("r1-mine", "x").to_string())

@@ -1,4 +1,4 @@
-//! A server in front of the simulator that forbids some requests, and can do something after one.
+//! A fault-injecting proxy in front of the simulator. It can forbid or drop a request, or delay its response.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -12,15 +12,16 @@ use tokio::{
 pub(crate) enum Verdict {
     Pass,
     Forbid,
-    /// [`Self::Forbid`] with another reason.
+    /// Like [`Self::Forbid`], with a custom message.
     ForbidSince(&'static str),
-    /// The connection is closed before the server has heard of the request.
+    /// Closes the connection without forwarding the request.
     Lose,
-    /// The request passes, and its answer waits until the other side of the channel has answered.
+    /// Forwards the request, and holds the response until the receiver of the channel releases it.
     Hold(mpsc::UnboundedSender<oneshot::Sender<()>>),
 }
 
-/// A cluster whose requests are judged by method and path, such as `GET /api/v1/pods?limit=5`.
+/// Returns a client whose requests go through the proxy. `rule` receives each request's method and path, such as
+/// `GET /api/v1/pods?limit=5`.
 pub(crate) async fn judged(
     server: SocketAddr,
     kubeconfig: &str,
@@ -32,7 +33,7 @@ pub(crate) async fn judged(
     tokio::spawn(async move {
         while let Ok((client, _)) = listener.accept().await {
             let judge = Arc::clone(&judge);
-            // A client that went away is no failure of a test.
+            // A client that disconnects does not fail the test.
             tokio::spawn(async move { serve(client, server, &*judge).await.ok() });
         }
     });
@@ -41,7 +42,7 @@ pub(crate) async fn judged(
     Cluster::new(&resolve(&source).await.unwrap().target).unwrap()
 }
 
-/// One request, then the connection is closed.
+/// Serves one request, then closes the connection.
 async fn serve(
     mut client: TcpStream,
     server: SocketAddr,

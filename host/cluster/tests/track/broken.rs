@@ -1,4 +1,4 @@
-//! Whatever breaks, events are lost only where that cannot be helped, and none is counted twice.
+//! Recovery from failures: events are lost only if that is unavoidable, and no event is counted twice.
 
 use std::time::{Duration, Instant};
 
@@ -56,7 +56,7 @@ async fn expired(as_status: bool) {
     let tracker = start(&server.url(), &configmaps()).await.unwrap();
     first.send(event("MODIFIED", "a", 4, "ready"));
     assert!(tracker.wait(READY, 1, soon()).await.unwrap().reached);
-    // While the watch is away `b` becomes ready, `c` vanishes and `d` appears.
+    // While the watch is disconnected, `b` becomes ready, `c` is deleted and `d` is created.
     let after = [
         object("a", 4, "ready"),
         object("b", 5, "ready"),
@@ -92,7 +92,7 @@ async fn expired(as_status: bool) {
     assert!(stamp(1, READY).inferred && stamp(2, GONE).inferred && stamp(3, SEEN).inferred);
     assert_eq!(stamp(1, READY).api_unix_us, Some(1_767_323_047_000_000));
     assert!(!objects[2].alive && objects[2].stamps[READY].is_none());
-    // Stamps that are not the times of events are in no duration.
+    // Inexact timestamps yield no latency.
     let mut apart = objects.iter().filter_map(|one| one.apart_ns(SEEN, READY));
     assert_eq!(apart.next(), None);
     assert_eq!(*server.watched_from().last().unwrap(), "9");
@@ -105,7 +105,7 @@ async fn a_lost_connection_is_taken_up_where_it_was() {
     let (first, second, third) = (server.watch(), server.watch(), server.watch());
     let tracker = start(&server.url(), &configmaps()).await.unwrap();
     first.send(event("ADDED", "a", 5, "new"));
-    // Half an event was lost with the connection; it comes again, whole.
+    // The connection drops in the middle of an event, which the next watch delivers in full.
     first.send(&event("MODIFIED", "a", 6, "ready").as_bytes()[..40]);
     first.cut();
     second.send(event("MODIFIED", "a", 6, "ready"));
@@ -118,7 +118,7 @@ async fn a_lost_connection_is_taken_up_where_it_was() {
             .unwrap()
             .reached
     );
-    // Half an event is lost at a peaceful end, too.
+    // A partial event is also discarded when the watch ends normally.
     second.send(&event("DELETED", "a", 51, "ready").as_bytes()[..60]);
     drop(second);
     third.send(event("DELETED", "a", 51, "ready"));
@@ -142,7 +142,7 @@ async fn only_what_happened_in_a_gap_has_no_time() {
     server.list(200, page(&[], 1, "")).newest(10);
     let (first, second) = (server.watch(), server.watch());
     let tracker = start(&server.url(), &configmaps()).await.unwrap();
-    // Long enough to count as a gap.
+    // Wait long enough for the disconnect to count as a gap.
     tokio::time::sleep(Duration::from_millis(60)).await;
     first.cut();
     second.send(event("ADDED", "missed", 10, "new"));
@@ -205,7 +205,7 @@ async fn only_a_watch_whose_bookmarks_stay_away_is_dead() {
         let tracker = Tracker::start(target, &spec, &options, Instant::now());
         tracker.await.unwrap()
     };
-    // As for Events, which API servers do not cache.
+    // This server sends no bookmarks, as for Events, which API servers do not cache.
     let without_bookmarks = Server::start();
     let quiet = without_bookmarks.watch();
     let patient = start(&without_bookmarks).await;
@@ -278,7 +278,7 @@ async fn a_server_that_starts_again_is_taken_up() {
             .unwrap()
             .reached
     );
-    // API servers may answer so while they start.
+    // A starting API server may send these responses.
     let orders = Orders::default();
     orders.refuse_watch(403, status(403, "roles not read yet"));
     orders.refuse_watch(429, "busy");
@@ -301,7 +301,7 @@ async fn a_revision_the_server_never_accepts_is_given_up() {
     server.list(200, page(&[object("a", 1, "new")], 900, ""));
     let first = server.watch();
     let tracker = start(&server.url(), &configmaps()).await.unwrap();
-    // The server is set back to an old state: its revisions are far below the tracker's.
+    // The server was restored to an old state, so its resource versions are far below the tracker's.
     for _ in 0..5 {
         server.refuse_watch(504, status(504, "Too large resource version"));
     }
@@ -309,7 +309,7 @@ async fn a_revision_the_server_never_accepts_is_given_up() {
     first.cut();
     let counts = tracker.wait(GONE, 1, soon()).await.unwrap().counts;
     assert_eq!((counts.seen, counts.alive, counts.relists), (2, 1, 1));
-    // Duplicates after it change nothing.
+    // The next watch starts from the resource version of the new list.
     assert!(
         tracker
             .wait_for(soon(), |c| c.reconnects == 1)

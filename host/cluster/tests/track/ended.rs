@@ -1,4 +1,4 @@
-//! Waits say why the tracker cannot go on.
+//! Errors that stop a tracker, and how waiting callers receive them.
 
 use std::time::{Duration, Instant};
 
@@ -61,7 +61,7 @@ async fn nobody_answers() {
     );
     let url = server.url();
     drop(server);
-    // A busy machine may take longer than a tenth of a second for a refusal.
+    // On a busy machine, the connection error may take longer than 100 ms to arrive.
     let mut text = String::new();
     for seconds in [0.1, 1.0, 10.0] {
         let options = within(Duration::from_secs_f64(seconds));

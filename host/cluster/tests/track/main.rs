@@ -1,4 +1,4 @@
-//! The tracker against the simulator, and against a scripted server.
+//! Tests of the tracker against the simulator and against a scripted server.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,

@@ -12,7 +12,7 @@ pub(crate) const SEEN: usize = 0;
 pub(crate) const READY: usize = 1;
 pub(crate) const GONE: usize = 2;
 
-/// Things are ready when `data.phase` is `ready`.
+/// A spec for ConfigMaps that count as ready when `data.phase` is `ready`.
 pub(crate) fn configmaps() -> TrackSpec {
     let kind = GroupVersionKind::gvk("", "v1", "ConfigMap");
     let mut spec = TrackSpec::new("things", ApiResource::from_gvk(&kind), true);
@@ -38,7 +38,7 @@ pub(crate) fn configmaps() -> TrackSpec {
     spec
 }
 
-/// The defaults with shorter times.
+/// The default options with shorter delays.
 pub(crate) fn quick() -> TrackOptions {
     TrackOptions {
         first_backoff: Duration::from_millis(1),
@@ -48,7 +48,7 @@ pub(crate) fn quick() -> TrackOptions {
     }
 }
 
-/// So late that a test which gets there has failed.
+/// A deadline that only a failing test reaches.
 pub(crate) fn soon() -> Instant {
     Instant::now() + Duration::from_secs(60)
 }

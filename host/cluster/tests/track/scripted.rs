@@ -1,4 +1,4 @@
-//! An API server that answers lists and watches as it was told, in that order, over plain HTTP/1.1.
+//! An API server that serves scripted list and watch responses in order, over plain HTTP/1.1.
 
 use std::{
     collections::VecDeque,
@@ -18,15 +18,15 @@ use crate::objects::page;
 
 pub(crate) enum Piece {
     Bytes(Vec<u8>),
-    /// The connection is lost.
+    /// Drops the connection.
     Cut,
 }
 
 pub(crate) enum Reply {
     Whole(u16, String),
-    /// Pieces; the watch ends in peace when the sender is gone.
+    /// A streamed watch response, which ends normally when the sender is dropped.
     Stream(mpsc::UnboundedReceiver<Piece>),
-    /// No answer, ever.
+    /// Never responds.
     Silence,
 }
 
@@ -43,7 +43,7 @@ impl Feed {
     }
 }
 
-/// What the server is told, before it starts or while it runs.
+/// A handle for scripting responses, before the server starts or while it runs.
 #[derive(Clone, Default)]
 pub(crate) struct Orders(Arc<Mutex<Script>>);
 
@@ -114,14 +114,14 @@ impl Deref for Server {
 }
 
 impl Orders {
-    /// Lists beyond the script get 500.
+    /// Queues a list response. Lists beyond the script get a 500.
     pub(crate) fn list(&self, code: u16, body: impl Into<String>) -> &Self {
         let reply = Reply::Whole(code, body.into());
         self.0.lock().unwrap().lists.push_back(reply);
         self
     }
 
-    /// Revision for requests that ask for the present one; without it they get none.
+    /// Sets the resource version for requests that fetch the current version. If it is not set, they get a 500.
     pub(crate) fn newest(&self, revision: u32) -> &Self {
         self.0.lock().unwrap().newest = Some(revision);
         self
@@ -138,7 +138,7 @@ impl Orders {
         self
     }
 
-    /// The next watch is fed by hand. Watches beyond the script stay open and silent.
+    /// Queues a watch whose events the test sends. Watches beyond the script stay open and send nothing.
     pub(crate) fn watch(&self) -> Feed {
         let (feed, pieces) = mpsc::unbounded_channel();
         let reply = Reply::Stream(pieces);
@@ -146,12 +146,12 @@ impl Orders {
         Feed(feed)
     }
 
-    /// Everything asked for so far, as path and query.
+    /// Returns the path and query of all requests so far, except those for the current resource version.
     pub(crate) fn requests(&self) -> Vec<String> {
         self.0.lock().unwrap().requests.clone()
     }
 
-    /// Revisions from which watches were asked to begin.
+    /// Returns the starting resource version of each watch request.
     pub(crate) fn watched_from(&self) -> Vec<String> {
         let revision = |request: &String| {
             let (_, rest) = request.split_once("resourceVersion=")?;

@@ -1,4 +1,4 @@
-//! The tracker against the simulator: everything is written over HTTP, and the counts are exact.
+//! Tests of the tracker against the simulator. All changes are made over HTTP, and the expected counts are exact.
 
 use std::{
     sync::Arc,
@@ -105,7 +105,7 @@ async fn every_step_is_counted() {
     for i in 0..30 {
         writer.delete(&format!("{PATH}/t-{i}")).await;
     }
-    // An object that is no longer selected is gone.
+    // An object that no longer matches the selector counts as deleted.
     writer
         .patch(
             &format!("{PATH}/t-49"),
@@ -165,7 +165,7 @@ async fn a_watch_that_finds_its_history_compacted_lists_again() {
     let writer = Writer::new(&sim);
     let mut spec = configmaps();
     spec.label_selector = "run=mine".into();
-    // Watches end after a second or two, in peace.
+    // Watches end normally after one to two seconds.
     let options = TrackOptions {
         watch_length: Duration::from_secs(1),
         page_items: 7,
@@ -182,7 +182,7 @@ async fn a_watch_that_finds_its_history_compacted_lists_again() {
     let mut unselected = 0;
     while tracker.counts().relists == 0 {
         assert!(Instant::now() < deadline);
-        // The revision moves on unseen, and the tracker's own is forgotten.
+        // An unselected object advances the resource version, and compaction expires the tracker's version.
         let other = json!({"data": {"n": unselected.to_string()}});
         writer.patch(&format!("{PATH}/cm-0"), &other).await;
         sim.compact();
@@ -317,7 +317,7 @@ async fn pods_live_through_their_milestones() {
     }
 }
 
-/// Passes connections on. At a notice those that are open stay so, but pass nothing any more.
+/// Relays connections. When `blackhole` is notified, the open connections stay open but stop forwarding data.
 async fn relay(listener: TcpListener, server: String, notice: Arc<Notify>) {
     loop {
         let (mut near, _) = listener.accept().await.unwrap();

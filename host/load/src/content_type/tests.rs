@@ -2,7 +2,7 @@ use super::*;
 
 const PODS: &str = "GET /api/v1/pods?limit=1";
 
-/// The unexpected type of a response to `METHOD PATH`, if there is one.
+/// Returns the unexpected media type, if any, of a response to `request` (`METHOD PATH`).
 fn check(
     request: &str,
     accept: &str,

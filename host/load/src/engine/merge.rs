@@ -20,7 +20,7 @@ use crate::{
     shard::{intervals::Piece, run::ShardMessage},
 };
 
-/// The result of a phase while its shards still deliver intervals.
+/// Accumulates the result of a phase while its shards deliver intervals.
 pub(crate) struct Merge {
     name: String,
     rate_per_sec: f64,
@@ -45,10 +45,10 @@ pub(crate) struct Merge {
 
 /// State of one shard.
 struct Part {
-    /// For each series of the shard, its index in `Merge::series`.
+    /// Maps each series index of the shard to its index in `Merger::series`.
     series: Vec<u32>,
     recycle: mpsc::Sender<Box<Recorder>>,
-    /// Intervals delivered so far.
+    /// Number of intervals delivered so far.
     delivered: u32,
     send_lag: TimeHistogram,
 }
@@ -87,14 +87,14 @@ impl Merge {
         }
     }
 
-    /// Ends the phase with an error. Only the first error is kept.
+    /// Marks the phase as failed. The first error wins.
     pub(crate) fn fail(&mut self, error: SourceError) {
         if !self.has_failed() {
             self.ended = Ended::Failed(error);
         }
     }
 
-    /// Removes a shard whose thread has died.
+    /// Marks a shard whose thread has died as finished, and fails the phase.
     pub(crate) fn lose(&mut self, shard: u32, error: SourceError) {
         if self.done.insert(shard) {
             self.fail(error);
@@ -209,7 +209,7 @@ impl Merge {
         let _ = part.recycle.send(recorder);
     }
 
-    /// Passes on the intervals that all shards have delivered.
+    /// Emits the intervals that all shards have delivered.
     fn emit(&mut self, on_interval: &mut dyn FnMut(Interval)) {
         loop {
             let index = self.next_index;
@@ -245,8 +245,9 @@ impl Merge {
         }
     }
 
-    /// Length of the phase. In an open loop it is at least arrivals / rate, up to the planned duration: otherwise the time
-    /// between the last arrival and the next one in the schedule would be missing, and the rate would look too high.
+    /// Duration of the phase. In an open loop it is at least arrivals / rate, capped at the configured duration.
+    /// Otherwise the gap between the last arrival and the next scheduled arrival would be missing, and the rate would
+    /// be overstated.
     fn length(&self) -> Duration {
         let length = Duration::from_nanos(self.length_ns);
         let scheduled = if self.rate_per_sec > 0.0 && !self.is_replay {
@@ -259,7 +260,7 @@ impl Merge {
     }
 
     pub(crate) fn finish(mut self) -> PhaseResult {
-        // If a shard has died, the intervals of the others still count.
+        // If a shard has died, the intervals of the other shards still count.
         self.done.extend(0..self.shards);
         self.emit(&mut |_| {});
         self.reports.sort_by_key(|report| report.shard);
@@ -291,7 +292,7 @@ fn add_counters(into: &mut ShardCounters, from: ShardCounters) {
     into.given_up += from.given_up;
 }
 
-/// The counters of a phase, including the sums over its series. Counters of zero are included.
+/// Builds the counters of a phase, including the sums over its series. Zero counters are included.
 fn counters(shards: ShardCounters, series: &[Series]) -> Counters {
     let sum = |name| {
         series

@@ -1,5 +1,5 @@
-//! The buckets of HdrHistogram for the bounds in `super`. Three significant digits need 2 048 sub-buckets, and each power of
-//! two, from the smallest unit on, adds half of them.
+//! HdrHistogram's bucket layout for the bounds in `super`. Three significant digits need 2,048 sub-buckets, and each
+//! power of two above the smallest unit adds half that number.
 
 use super::{HIGHEST_NS, LOWEST_NS};
 
@@ -10,12 +10,12 @@ const UNIT_BITS: u32 = LOWEST_NS.ilog2();
 const TOP_BIT: u32 = (HIGHEST_NS >> UNIT_BITS).ilog2();
 pub const BUCKETS: u16 = ((TOP_BIT - HALF_BITS + 2) << HALF_BITS) as u16;
 
-/// A range of times that are equal to three significant digits.
+/// A range of values that are equal to three significant digits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Bucket(u16);
 
 impl Bucket {
-    /// The bucket of a time in nanoseconds.
+    /// The bucket that contains a value in nanoseconds.
     #[inline]
     #[must_use]
     pub fn of(ns: u64) -> Self {
@@ -30,18 +30,18 @@ impl Bucket {
         Self(number.min(BUCKETS - 1))
     }
 
-    /// Index of the bucket, from 0.
+    /// Zero-based index of the bucket.
     #[must_use]
     pub fn number(self) -> u16 {
         self.0
     }
 
-    /// The bucket spans two to the power of this many nanoseconds.
+    /// Base-2 logarithm of the bucket's width in nanoseconds.
     fn width_bits(self) -> u32 {
         UNIT_BITS + (u32::from(self.0) >> HALF_BITS).saturating_sub(1)
     }
 
-    /// The shortest time in the bucket, in nanoseconds.
+    /// The lowest value in the bucket, in nanoseconds.
     #[must_use]
     pub fn lowest(self) -> u64 {
         let number = u64::from(self.0);
@@ -53,13 +53,13 @@ impl Bucket {
         units << self.width_bits()
     }
 
-    /// The longest time in the bucket, in nanoseconds.
+    /// The highest value in the bucket, in nanoseconds.
     #[must_use]
     pub fn highest(self) -> u64 {
         self.lowest() + (1 << self.width_bits()) - 1
     }
 
-    /// The middle of the bucket in nanoseconds, used for each of its times when a mean is computed.
+    /// The midpoint of the bucket in nanoseconds. It represents all samples of the bucket when the mean is computed.
     #[must_use]
     pub fn middle(self) -> u64 {
         self.lowest() + (1 << self.width_bits() >> 1)

@@ -1,4 +1,4 @@
-//! Histograms as bytes: compressed HdrHistogram V2, which every HdrHistogram library reads.
+//! Serialises histograms in the compressed HdrHistogram V2 format, which every HdrHistogram library reads.
 
 use std::io::Write as _;
 
@@ -14,7 +14,7 @@ const V2_DEFLATE: u32 = 0x1c84_9314;
 /// Length of the header, which precedes the counts.
 const HEADER_BYTES: usize = 40;
 const MAX_COUNT_BYTES: usize = 9;
-/// Largest size of a histogram before compression.
+/// Maximum size of an uncompressed histogram.
 const MOST_BYTES: usize = HEADER_BYTES + BUCKETS as usize * MAX_COUNT_BYTES;
 
 #[must_use]
@@ -78,7 +78,7 @@ fn put_zig_zag(bytes: &mut Vec<u8>, value: i64) {
 #[error("not a histogram in HdrHistogram V2 form: {0}")]
 pub struct DecodeError(String);
 
-/// Reads any HdrHistogram V2, deflated or not.
+/// Decodes any HdrHistogram V2, compressed or not.
 pub fn decode(bytes: &[u8]) -> Result<TimeHistogram, DecodeError> {
     if let Ok(ours) = decode_ours(bytes) {
         return Ok(ours);
@@ -95,7 +95,8 @@ pub fn decode(bytes: &[u8]) -> Result<TimeHistogram, DecodeError> {
     })))
 }
 
-/// Reads what [`encode`] wrote. Histograms with other bounds are rejected, because their times would have to be rounded.
+/// Decodes the output of [`encode`]. Rejects histograms with other bounds, because their values would have to be
+/// rounded.
 pub fn decode_ours(bytes: &[u8]) -> Result<TimeHistogram, String> {
     let damaged = || "the histogram is cut or damaged".to_owned();
     let (head, packed) = bytes.split_first_chunk::<8>().ok_or_else(damaged)?;
@@ -117,8 +118,8 @@ pub fn decode_ours(bytes: &[u8]) -> Result<TimeHistogram, String> {
     })))
 }
 
-/// Reads the buckets and counts of a V2 histogram into `room`, in ascending order; returns how many there are and the sum of
-/// the counts. `room` needs one more place than the histogram has buckets.
+/// Reads the buckets and counts of a V2 histogram into `entries`, in ascending order. Returns the number of entries and
+/// the sum of the counts. `entries` needs one more slot than the histogram has buckets.
 fn read_counts(unpacked: &[u8], room: &mut [(u32, u64)]) -> Result<(usize, u64), String> {
     let buckets = u64::from(BUCKETS);
     let damaged = || "the histogram is cut or damaged".to_owned();
@@ -144,9 +145,9 @@ fn read_counts(unpacked: &[u8], room: &mut [(u32, u64)]) -> Result<(usize, u64),
     let (mut found, mut bucket, mut sum) = (0_usize, 0_u64, 0_u64);
     let mut bytes = counts.iter();
     loop {
-        // A positive number is the count of a bucket, a negative one the length of a run of empty buckets. The processor could
-        // not predict a branch on the sign, so there is none: both are stored, and the next number overwrites a length. Nearly
-        // all numbers have one byte.
+        // A positive number is the count of a bucket; a negative number is the length of a run of empty buckets. The
+        // CPU cannot predict the sign, so this loop is branchless: both kinds are stored, and the next number
+        // overwrites a run length. Nearly all numbers fit in one byte.
         while let Some(byte) = bytes.as_slice().first().filter(|byte| **byte < 0x80) {
             bytes.next();
             let (half, is_run) = (u64::from(byte >> 1), u64::from(byte & 1));
@@ -181,8 +182,8 @@ fn read_counts(unpacked: &[u8], room: &mut [(u32, u64)]) -> Result<(usize, u64),
     }
 }
 
-/// Reads a ZigZag LEB128 number of at most nine bytes, and returns it with the bytes that follow. The ninth byte holds eight
-/// bits of the number, the others seven. None if the number is incomplete.
+/// Reads a ZigZag LEB128 number of at most nine bytes, and returns it with the remaining bytes. The ninth byte holds
+/// eight bits of the number, the other bytes seven. Returns `None` if the number is incomplete.
 fn zig_zag(bytes: &[u8]) -> Option<(i64, &[u8])> {
     let mut value = 0_u64;
     for (at, byte) in bytes.iter().enumerate() {

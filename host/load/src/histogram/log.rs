@@ -1,21 +1,21 @@
-//! Records times for every request, where adding to a histogram would be too slow.
+//! Buffers latency samples on the hot path, where inserting into a histogram would be too slow.
 
 use super::{BUCKETS, Bucket, TimeHistogram};
 
-/// From this number of times on, counting them by bucket takes less memory than keeping each (two bytes).
+/// From this number of samples, per-bucket counts take less memory than individual samples (two bytes each).
 const MOST_SINGLE: usize = 1 << 16;
 
-/// The times of an interval. The memory is reused for the next interval, so recording allocates only when there are more times
-/// than ever before.
+/// The samples of one interval. The memory is reused for the next interval, so recording allocates only when an
+/// interval has more samples than any earlier interval.
 #[derive(Debug, Default)]
 pub struct TimeLog {
     single: Vec<Bucket>,
-    /// Counts by bucket, used once there are more than [`MOST_SINGLE`] times.
+    /// Per-bucket counts, used once there are more than [`MAX_SAMPLES`] samples.
     counted: Vec<u64>,
 }
 
 impl TimeLog {
-    /// Adds a time, in nanoseconds.
+    /// Records a value in nanoseconds.
     #[inline]
     pub fn record(&mut self, ns: u64) {
         if self.single.len() == MOST_SINGLE {
@@ -34,7 +34,7 @@ impl TimeLog {
         }
     }
 
-    /// Moves all times to a histogram.
+    /// Moves all samples into `histogram`.
     pub fn move_to(&mut self, sum: &mut TimeHistogram) {
         sum.add_buckets(&mut self.single);
         self.single.clear();

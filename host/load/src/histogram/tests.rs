@@ -7,7 +7,7 @@ use std::iter;
 
 use super::*;
 
-/// Times between 1 µs and one hour, and the shortest and longest possible ones.
+/// Boundary values, followed by pseudo-random values between 1 µs and 1 h.
 fn values(count: usize) -> Vec<u64> {
     let mut state = 7_u64;
     let values = iter::repeat_with(|| {
@@ -95,7 +95,7 @@ fn every_bucket_is_where_hdrhistogram_has_it() {
 fn parts_add_up_to_the_whole() {
     let all = values(10_000);
     let mut sum = TimeHistogram::default();
-    // Record enough times to switch to counting by bucket, then a few that are kept one by one.
+    // Record enough samples to switch to per-bucket counts, then a few that are stored individually.
     let (single, many) = all.split_at(10);
     let mut log = TimeLog::default();
     for part in [many, single] {
@@ -137,7 +137,7 @@ fn hostile_bytes_are_an_error() {
     let whole = values(300).into_iter().collect();
     let file = encode(&whole);
     for cut in 0..file.len() {
-        // A file that was cut is either rejected, or lacks nothing but bytes after the last count.
+        // Truncated input is rejected, unless only bytes after the last count are missing.
         let read = decode(&file[..cut]);
         assert!(read.is_err() || read.unwrap() == whole, "cut at {cut}");
     }

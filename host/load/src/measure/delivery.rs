@@ -1,7 +1,8 @@
-//! How long changes of objects take to reach the watches of their resource.
+//! Measures watch delivery latency: the time from a write until a watch of the resource receives the change.
 //!
-//! The answer to a write and the event about it carry the same `resourceVersion`. Shards note the versions with their times,
-//! and the engine compares them once per interval, because a write and a watch may be on different shards.
+//! The response to a write and the corresponding watch event carry the same `resourceVersion`. Shards record the
+//! versions with timestamps. The engine matches them once per interval, because the write and the watch may be on
+//! different shards.
 
 use std::{
     cell::RefCell,
@@ -18,20 +19,21 @@ use crate::{
     request::{ExchangeKind, Template},
 };
 
-/// Most writes that are remembered. Events that come after as many later writes are not measured.
+/// Maximum number of tracked writes. An event that arrives after this many later writes is not measured.
 const MAX_WRITTEN: usize = 1 << 18;
-/// How long an event may come before the answer to its write. The others are changes by other clients.
+/// How long an event may precede the response to its write. Events that stay unmatched for longer are changes by other
+/// clients.
 const MAX_LEAD: Duration = Duration::from_secs(5);
-/// Most events that wait for the answer to their write.
+/// Maximum number of events that wait for the response to their write.
 const MAX_WAITING: usize = 1 << 20;
 
-/// A `resourceVersion`, and the number of its resource: servers may keep some resources in an etcd of their own.
+/// A `resourceVersion` and the index of its resource. A server may store some resources in a separate etcd.
 type Version = (u64, u32);
 
-/// What a shard noted in an interval.
+/// The resource versions that a shard recorded in one interval.
 #[derive(Debug, Default)]
 pub(crate) struct Versions {
-    /// With the time when each write was sent.
+    /// The version and send time of each write.
     written: Vec<(Version, Instant)>,
     heard: Vec<Heard>,
 }
@@ -40,11 +42,11 @@ pub(crate) struct Versions {
 struct Heard {
     version: Version,
     at: Instant,
-    /// When the watch began. It also sends objects that were written before.
+    /// When the watch started. A watch also delivers objects that were written before its start.
     since: Instant,
 }
 
-/// Notes the versions of the objects of one resource.
+/// Records the object versions of one resource.
 #[derive(Clone, Debug)]
 pub(crate) struct VersionLog {
     resource: u32,
@@ -52,7 +54,8 @@ pub(crate) struct VersionLog {
 }
 
 impl VersionLog {
-    /// A log for each template that writes or watches a resource of which there are both writes and watches.
+    /// Returns a log for each write or watch template whose resource is both written and watched, and `None` for other
+    /// templates.
     pub(crate) fn of(
         templates: &[Template],
         versions: &Rc<RefCell<Versions>>,
@@ -62,7 +65,7 @@ impl VersionLog {
             wanted.filter_map(resource).collect()
         };
         let (written, watched) = (resources(is_write), resources(is_watch));
-        // Sorted, so that a resource has the same number on all shards.
+        // Sorted, so that a resource has the same index on all shards.
         let both: Vec<_> = written.intersection(&watched).copied().collect();
         templates.iter().map(move |template| {
             let resource = resource(template).filter(|_| is_write(template) || is_watch(template));
@@ -111,7 +114,7 @@ fn resource(template: &Template) -> Option<(&str, &str)> {
     Some((group, in_namespace.unwrap_or(resource)))
 }
 
-/// The times from writes to watches in a phase.
+/// The write-to-watch latencies of a phase.
 #[derive(Debug, Default)]
 pub(crate) struct Deliveries {
     /// When each write was sent.
@@ -122,10 +125,10 @@ pub(crate) struct Deliveries {
 }
 
 impl Deliveries {
-    /// Takes what a shard noted, and keeps its memory for the next interval.
+    /// Drains the versions that a shard recorded. The shard reuses the buffers for the next interval.
     pub(crate) fn add(&mut self, versions: &mut Versions) {
         for (version, sent) in versions.written.drain(..) {
-            // A later write that changes nothing is answered with the version that the object has.
+            // A later no-op write returns the object's current version, so the first write wins.
             self.written.entry(version).or_insert(sent);
         }
         while self.written.len() > MAX_WRITTEN {
@@ -134,7 +137,7 @@ impl Deliveries {
         self.waiting.append(&mut versions.heard);
     }
 
-    /// Measures the events whose writes are known by now.
+    /// Records the latency of each event whose write is known by now.
     pub(crate) fn compare(&mut self) {
         if self.waiting.is_empty() {
             return;

@@ -1,5 +1,5 @@
-//! Why a request failed, in kperf's classes and wording, without URLs, so that the number of
-//! distinct texts stays small.
+//! Classifies request failures with kperf's error classes and wording. Messages contain no URLs, which keeps their
+//! cardinality low.
 
 use std::{borrow::Cow, io::ErrorKind};
 
@@ -22,7 +22,7 @@ pub(super) struct Failure {
     message: Cow<'static, str>,
 }
 
-/// Classes of failures, with kperf's names.
+/// Error classes, named as in kperf.
 const HTTP: &str = "http";
 const HTTP2_PROTOCOL: &str = "http2-protocol";
 const CONNECTION: &str = "connection";
@@ -31,11 +31,11 @@ const UNKNOWN: &str = "unknown";
 const CONTENT_TYPE: &str = content_type::ERROR_CLASS;
 const CONTENT_ENCODING: &str = "content-encoding";
 
-/// Longer messages are cut: servers and libraries may send messages of any length.
+/// Longer messages are truncated, because servers and libraries may produce messages of any length.
 const MAX_MESSAGE_BYTES: usize = 256;
 
 impl Failure {
-    /// None if the request succeeded. As in kperf, only 2xx is a success.
+    /// Returns `None` if the request succeeded. As in kperf, only 2xx is a success.
     pub(super) fn of(completion: &Completion) -> Option<Self> {
         let status = completion.status;
         let is_success = (200..300).contains(&status);
@@ -47,7 +47,7 @@ impl Failure {
             End::GivenUp => Self::connection("given up after the end of the load"),
             End::Aborted => Self::unknown("aborted"),
             End::Complete if is_success => return None,
-            // An error status is reported even if the body of the answer was cut off.
+            // An error status is reported even if the response body was truncated.
             _ if status != 0 && !is_success => Self::http(status),
             End::ContentType(unexpected) => Self::new(CONTENT_TYPE, unexpected.to_string()),
             End::Gzip(GzipError::Corrupt) => Self::new(CONTENT_ENCODING, "corrupt gzip data"),
@@ -79,7 +79,7 @@ impl Failure {
         }
     }
 
-    /// `began` is true if part of the answer had arrived.
+    /// `response_started` is true if part of the response had arrived.
     fn of_connection(lost: &Lost, began: bool) -> Self {
         use ErrorKind as K;
         Self::connection(match lost {
@@ -101,7 +101,7 @@ impl Failure {
             Lost::Refused(_) => "no such host",
             Lost::Io(K::ConnectionRefused, _) => "connection refused",
             Lost::Io(K::ConnectionReset | K::ConnectionAborted, _) => "connection reset by peer",
-            // Go's HTTP client reports a connection that closes in the middle of an answer as an unexpected EOF.
+            // Go's HTTP client reports a connection that closes in the middle of a response as an unexpected EOF.
             Lost::Closed | Lost::Io(K::UnexpectedEof | K::BrokenPipe, _) if began => {
                 "unexpected EOF"
             }
@@ -144,7 +144,7 @@ impl Failure {
         Self::new(UNKNOWN, message)
     }
 
-    /// The class for generators, whose interface has a fixed set of classes.
+    /// The class that is reported to generator plugins, whose interface has a fixed set of classes.
     pub(super) fn outcome_class(&self) -> &'static str {
         match self.class {
             CONTENT_TYPE | CONTENT_ENCODING => UNKNOWN,
@@ -152,7 +152,7 @@ impl Failure {
         }
     }
 
-    /// `class/message`, the key of error counts.
+    /// The key under which the error is counted: `class/message`, or `class/status` for an HTTP error.
     pub(super) fn key(&self) -> String {
         match self.status {
             0 => format!("{}/{}", self.class, self.message),

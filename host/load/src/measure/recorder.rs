@@ -1,5 +1,5 @@
-//! The measurements of one shard since the last interval. The engine merges them once per interval, on another thread, and
-//! sends the recorders back empty.
+//! Holds one shard's measurements for the current interval. The engine merges the recorders once per interval on
+//! another thread, and returns them empty for reuse.
 
 use std::{
     collections::BTreeMap,
@@ -15,13 +15,13 @@ use crate::{
     result::{FailedExchange, Samples, Series, count_error, counter},
 };
 
-/// Most distinct failures kept per interval and shard; further ones are counted as `other`.
+/// Maximum number of distinct failures per interval and shard; further failures are recorded as `other`.
 const MAX_RAW_FAILURES: usize = 4096;
 
-/// Most failed exchanges kept per phase when successful ones are not kept.
+/// Maximum number of failed exchanges stored per phase when only failures are stored.
 const MAX_FAILED: usize = 100_000;
 
-/// Which exchanges are kept individually.
+/// Which exchanges are stored as raw samples.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum KeptExchanges {
     Nothing,
@@ -49,7 +49,7 @@ pub(crate) struct SeriesRecord {
     succeeded: u64,
     failed: u64,
     received_bytes: u64,
-    /// Size of the bodies before compression. Where that is unknown, the received bytes are counted.
+    /// Uncompressed size of the bodies. Falls back to the received size where the uncompressed size is unknown.
     uncompressed_bytes: u64,
     pub(crate) late: u64,
     pub(crate) retries: u64,
@@ -65,7 +65,7 @@ impl SeriesRecord {
         self.time(response_ns, service_ns);
     }
 
-    /// Adds the size of an answer, or of one page of a list.
+    /// Records the size of a response, or of one page of a list.
     pub(crate) fn receive(&mut self, completion: &Completion, is_success: bool) {
         self.received_bytes += completion.bytes;
         let body = completion.body.as_ref();
@@ -75,7 +75,7 @@ impl SeriesRecord {
         self.uncompressed_bytes += text_bytes.unwrap_or(completion.bytes);
     }
 
-    /// Adds the times of one request. A request that was never sent has no service time.
+    /// Records the latencies of one request. A request that was never sent has no service time.
     fn time(&mut self, response_ns: u64, service_ns: Option<u64>) {
         self.response.record(response_ns);
         if let Some(service_ns) = service_ns {
@@ -90,11 +90,11 @@ impl SeriesRecord {
 
     fn is_untouched(&self) -> bool {
         let ended = self.succeeded + self.failed;
-        // In the middle of a list, a series may get pages alone.
+        // During a paginated list, an interval may contain only received pages.
         self.sent + ended + self.retries + self.watch_events + self.received_bytes == 0
     }
 
-    /// Adds these measurements to a series of the result, and keeps their memory for the next interval.
+    /// Moves these measurements into a series of the result. The buffers are reused for the next interval.
     pub(crate) fn move_to(&mut self, series: &mut Series) {
         self.response.move_to(&mut series.response_time);
         self.service.move_to(&mut series.service_time);
@@ -125,7 +125,7 @@ impl SeriesRecord {
     }
 }
 
-/// Counters of a shard that belong to no series.
+/// Per-shard counters that do not belong to a series.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ShardCounters {
     pub(crate) intended: u64,
@@ -141,10 +141,10 @@ pub(crate) struct ShardCounters {
 
 #[derive(Debug)]
 pub(crate) struct Recorder {
-    /// Indexed by the shard's own numbers for series.
+    /// Indexed by the shard-local series index.
     pub(crate) series: Vec<SeriesRecord>,
     pub(crate) counters: ShardCounters,
-    /// How late each request was sent, counted from the moment when it was due and a client was free.
+    /// The send lag of each request, measured from when the request was scheduled and a client was idle.
     pub(crate) send_lag: TimeLog,
     pub(crate) versions: Versions,
     pub(crate) raw: Option<RawColumns>,
@@ -163,9 +163,11 @@ impl Recorder {
         }
     }
 
-    /// Records a finished request. Returns the class of its failure as in [`Outcomes`](crate::request::Outcomes); empty for a
-    /// success. A request that timed out counts with the time until it was given up: otherwise a server that answers nothing
-    /// for a minute would have good percentiles.
+    /// Records a finished request. Returns its error class as in [`Outcomes`](crate::request::Outcomes), or an empty
+    /// string on success.
+    ///
+    /// A request that timed out is recorded with the time until it was cancelled. Otherwise a server that stalls for a
+    /// minute would still show good percentiles.
     pub(crate) fn record(
         &mut self,
         series: usize,
@@ -198,13 +200,13 @@ impl Recorder {
         }
         match failure {
             None => "",
-            // Timeouts have a class of their own, because the server may have executed the request.
+            // Timeouts have a separate class, because the server may have executed the request.
             Some(_) if completion.is_timeout() => "timeout",
             Some(failure) => failure.outcome_class(),
         }
     }
 
-    /// Prepares the recorder for a later interval. `move_to` has already cleared the series.
+    /// Resets the recorder for reuse. `drain_into` has already cleared the series.
     pub(crate) fn clear(&mut self) {
         self.counters = ShardCounters::default();
         if let Some(raw) = &mut self.raw {
@@ -215,7 +217,7 @@ impl Recorder {
         }
     }
 
-    /// The series with at least one request, answer or event.
+    /// The series with at least one request, response or watch event.
     pub(crate) fn touched(&mut self) -> impl Iterator<Item = (usize, &mut SeriesRecord)> {
         self.series
             .iter_mut()
@@ -224,10 +226,10 @@ impl Recorder {
     }
 }
 
-/// Individual exchanges of an interval. Times count from the start of the phase.
+/// Raw samples of one interval, stored as columns. Timestamps are relative to the start of the phase.
 #[derive(Debug, Default)]
 pub(crate) struct RawColumns {
-    /// Keep only failed exchanges, up to [`MAX_FAILED`].
+    /// Store only failed exchanges, up to [`MAX_FAILED_SAMPLES`].
     is_failed_only: bool,
     series: Vec<u32>,
     intended_ns: Vec<u64>,
@@ -269,7 +271,8 @@ impl RawColumns {
         self.failure.push(failure);
     }
 
-    /// Appends the exchanges to those of the phase. `series_of` maps the shard's series to those of the phase.
+    /// Appends these samples to the samples of the phase. `series_map` maps shard-local series indices to phase-wide
+    /// indices.
     pub(crate) fn append_to(&self, samples: &mut Samples, series_of: &[u32], start: SystemTime) {
         let failures: Vec<u32> = self
             .failures
@@ -301,7 +304,8 @@ impl RawColumns {
     }
 }
 
-/// Index of a failure in `failures`, counted from 1. Equal failures share an index; the last entry of a full list is `other`.
+/// Returns the 1-based index of `failure` in `failures`, adding it if necessary. The last entry of a full list is
+/// `other`.
 fn intern(failures: &mut Vec<FailedExchange>, failure: FailedExchange) -> u32 {
     if let Some(position) = failures.iter().rposition(|known| *known == failure) {
         return position as u32 + 1;

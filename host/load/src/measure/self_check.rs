@@ -1,4 +1,4 @@
-//! Judges whether a phase's numbers describe the server, or the machine that generated the load.
+//! The load generator's self-check: determines whether the metrics of a phase reflect the server or the load generator.
 
 mod streams;
 
@@ -12,66 +12,68 @@ use crate::{
     result::{Ended, PhaseResult, ShardReport, counter},
 };
 
-/// Thresholds of the self-check.
+/// Limits of the self-check.
 pub(crate) mod limit {
     use std::time::Duration;
 
-    /// Share of a core that a shard uses. Above this, the shard often waits for the core, and measured times include that wait.
+    /// Fraction of a core that a shard uses. Above this, the shard often waits for the CPU, and latencies include that
+    /// wait.
     pub(super) const CPU_SUSPECT: f64 = 0.75;
-    /// The core is full: a closed loop measured the load generator, and an open loop fell behind its rate.
+    /// The core is saturated: a closed loop measures the load generator, and an open loop falls behind its rate.
     pub(super) const CPU_INVALID: f64 = 0.95;
-    /// p99 of the send lag. An idle core keeps 200 µs at 10 000 requests a second, so above this other work ran on the shard's
-    /// core.
+    /// Limit for the p99 send lag. An idle core achieves 200 µs at 10,000 req/s, so a higher lag means that other work
+    /// ran on the shard's core.
     pub(super) const LAG_SUSPECT: Duration = Duration::from_millis(1);
-    /// p99 of the send lag that is as long as many API requests take.
+    /// A p99 send lag that is as long as many API requests.
     pub(super) const LAG_INVALID: Duration = Duration::from_millis(20);
-    /// Share of a measured time that may be the engine's own lag. Less does not matter, because repeated runs differ by as
-    /// much.
+    /// Fraction of a latency that may be caused by the engine's own lag. A smaller fraction is within run-to-run
+    /// variance.
     pub(super) const OWN_SUSPECT: f64 = 0.05;
-    /// From this share on, a measured time says as much about the load generator as about the server.
+    /// From this fraction, a latency reflects the load generator as much as the server.
     pub(super) const OWN_INVALID: f64 = 0.5;
-    /// Shortest wait for a free client that is reported: most API requests take less.
+    /// Minimum wait for an idle client that is reported. Most API requests take less time.
     pub(super) const WAIT_NOTED: Duration = Duration::from_millis(100);
     /// Requests sent later than this (or than one tick, if that is longer) count as late.
     pub(crate) const LATE: Duration = Duration::from_millis(1);
-    /// If fewer requests than this share waited for a free client, the percentiles of the send lag are valid for the rest.
+    /// If a smaller fraction of the requests waited for an idle client, the send lag percentiles are valid for the
+    /// other requests.
     pub(super) const WAITED_FEW: f64 = 0.01;
-    /// Share of requests that were delayed because the source had prepared none.
+    /// Fraction of requests that were delayed because the source had no request ready.
     pub(super) const STARVED_SUSPECT: f64 = 0.01;
-    /// Above this share, the pace was set by the source instead of the plan.
+    /// Above this fraction, the source determined the rate instead of the configuration.
     pub(super) const STARVED_INVALID: f64 = 0.25;
-    /// Share of arrivals that were never sent.
+    /// Fraction of arrivals that were never sent.
     pub(super) const DROPPED_SUSPECT: f64 = 0.001;
-    /// Above this share of unsent arrivals, the load was not the one that was asked for.
+    /// Above this fraction of dropped arrivals, the load is no longer the configured load.
     pub(super) const DROPPED_INVALID: f64 = 0.10;
-    /// In a shorter time, the CPU share mostly shows the cost of starting.
+    /// Over a shorter window, CPU usage mostly reflects start-up cost.
     pub(super) const SHORTEST_CPU_WINDOW: Duration = Duration::from_millis(500);
-    /// Fewest requests for a meaningful 99th percentile.
+    /// Minimum number of samples for a meaningful p99.
     pub(super) const FEWEST_TIMES: u64 = 100;
-    /// An open loop that sent less than this share of its planned requests missed its rate.
+    /// An open loop that sent less than this fraction of its planned requests missed its rate.
     pub(super) const RATE_SUSPECT: f64 = 0.98;
 }
 
-/// How far the numbers can be trusted.
+/// The status of the load generator, which determines how reliable the metrics are.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Level {
-    /// The load generator did not distort the numbers.
+    /// The load generator did not distort the metrics.
     Certified,
-    /// The load generator may have distorted the numbers; the findings say how.
+    /// The load generator may have distorted the metrics; see the findings.
     Suspect,
-    /// The numbers describe the load generator instead of the server.
+    /// The metrics reflect the load generator instead of the server.
     Invalid,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
-    /// Information that does not change the level.
+    /// Informational; does not affect the status.
     Note,
-    /// Makes the numbers suspect.
+    /// Sets the status to [`LoadGeneratorStatus::Degraded`].
     Warning,
-    /// Makes the numbers invalid.
+    /// Sets the status to [`LoadGeneratorStatus::Saturated`].
     Error,
 }
 
@@ -81,19 +83,19 @@ pub struct Finding {
     /// Identifies the kind of finding: `shard-cpu`, `send-lag`, `stream-wait`, `clients-busy`, `feed-starved`, `dropped`,
     /// `rate-missed`, `closed-loop`, `no-success`, `interrupted`, `source-failed`, `given-up`.
     pub code: &'static str,
-    /// A sentence with the number, and what to do next.
+    /// A message with the measured value and the suggested fix.
     pub message: String,
 }
 
-/// How far the numbers of a phase can be trusted.
+/// The result of the load generator's self-check for one phase.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Verdict {
-    /// Follows from the most severe finding.
+    /// Derived from the most severe finding.
     pub level: Level,
     pub findings: Vec<Finding>,
 }
 
-/// Judges a phase by the engine's measurements of itself. `tick` is the one in [`crate::plan::EngineConfig`].
+/// Evaluates a phase from the engine's measurements of itself. `tick` is [`crate::config::EngineConfig::tick`].
 #[must_use]
 pub fn self_check(result: &PhaseResult, plan: &PhasePlan, tick: Duration) -> Verdict {
     let mut findings = Vec::new();
@@ -132,22 +134,23 @@ fn graded(value: f64, suspect: f64, invalid: f64) -> Option<Severity> {
     }
 }
 
-/// How late the engine sent requests, and how much of the measured times that may be. Waits for a free client are not included.
+/// The engine's send lag and its possible contribution to the measured latencies. Waits for an idle client are
+/// excluded.
 struct Lateness {
     p99: Duration,
-    /// The largest share of a measured time that may be the engine's own lag.
+    /// The largest fraction of a measured latency that may be caused by the engine's own lag.
     own: f64,
 }
 
 impl Lateness {
-    /// None if there were too few requests to tell.
+    /// Returns `None` if there are too few samples.
     fn new(result: &PhaseResult, tick: Duration) -> Option<Self> {
         let is_telling = |times: &&TimeHistogram| times.len() >= limit::FEWEST_TIMES;
         let lag = sum(result.shards.iter().map(|shard| &shard.send_lag));
         let lag = Some(&lag).filter(is_telling)?;
         let late = |q| {
             let late = Duration::from_nanos(lag.quantile(q).unwrap_or_default());
-            // Ticks delay requests on purpose, so the length of one tick is no lag.
+            // Ticks delay requests by design, so up to one tick does not count as lag.
             late.saturating_sub(tick)
         };
         let each = result.series.iter().map(|series| &series.service_time);
@@ -157,7 +160,7 @@ impl Lateness {
                 .into_iter()
                 .filter_map(move |q| {
                     let time = Duration::from_nanos(times.quantile(q)?);
-                    // Counted twice: an engine that sends late also reads the answers late by as much.
+                    // Counted twice: an engine that sends late also reads responses late by the same amount.
                     Some(2.0 * late(q).as_secs_f64() / time.as_secs_f64().max(1e-9))
                 })
         });
@@ -199,8 +202,8 @@ fn check_cpu(
     lateness: Option<&Lateness>,
     findings: &mut Vec<Finding>,
 ) {
-    // In an open loop with free clients, the send lag shows exactly how much a busy core changed the measured times, so it
-    // replaces the CPU share as a criterion.
+    // In an open loop with idle clients, the send lag shows exactly how much a busy core distorted the latencies, so
+    // the lag replaces CPU usage as the criterion.
     let is_open = plan.pace != Pace::Closed || result.is_replay;
     let longest_wait = result.shards.iter().map(|shard| shard.longest_wait).max();
     let found_clients = longest_wait < Some(limit::WAIT_NOTED)
@@ -234,8 +237,8 @@ fn check_cpu(
     }
 }
 
-/// The share of requests that were late or dropped because no client was free when they were due. The engine's own lag is not
-/// counted.
+/// The fraction of requests that were late or dropped because no client was idle at their scheduled time. Excludes the
+/// engine's own lag.
 fn waited(result: &PhaseResult, tick: Duration) -> f64 {
     let late_after = tick.max(limit::LATE);
     let lags = result
@@ -281,7 +284,7 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
     let starved = count(result, counter::FEED_STARVED);
     let share = ratio(starved, count(result, counter::SENT).max(starved));
     if let Some(severity) = graded(share, limit::STARVED_SUSPECT, limit::STARVED_INVALID) {
-        // A generator with times of its own may have one shard only.
+        // A generator that provides its own arrival times is limited to one shard.
         let or_shards = if result.is_replay {
             ""
         } else {
@@ -338,7 +341,8 @@ fn check_dropped(
     }
 }
 
-/// True if dialling the server failed. A lost connection alone does not count, because it is reopened at once.
+/// Returns true if dialling the server failed. A lost connection alone does not count, because it is reopened
+/// immediately.
 fn has_failed_dials(result: &PhaseResult) -> bool {
     let mut errors = result.series.iter().flat_map(|series| series.errors.keys());
     errors.any(|error| {
@@ -360,7 +364,7 @@ fn check_rate(result: &PhaseResult, plan: &PhasePlan, findings: &mut Vec<Finding
     let asked = rate_per_sec * duration.as_secs_f64();
     let total = plan.total.map_or(f64::INFINITY, |total| total as f64);
     let sent = count(result, counter::SENT) as f64;
-    // With fewer than ten requests, a single one would decide.
+    // With fewer than ten requests, a single missing request would trigger the finding.
     if asked.min(total) >= 10.0
         && sent < asked.min(total) * limit::RATE_SUSPECT
         && count(result, counter::DROPPED) == 0
@@ -378,7 +382,7 @@ fn check_rate(result: &PhaseResult, plan: &PhasePlan, findings: &mut Vec<Finding
 
 fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
     match &result.ended {
-        // Neither of these says that the load generator was too slow.
+        // Neither case indicates that the load generator was too slow.
         Ended::Completed | Ended::Away(_) => {}
         Ended::Interrupted => findings.push(Finding {
             severity: Severity::Note,
@@ -408,8 +412,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
 fn check_answers(result: &PhaseResult, findings: &mut Vec<Finding>) {
     let given_up = count(result, counter::GIVEN_UP);
     if given_up > 0 {
-        // A stop by the user shortens the wait for the last answers whatever `--drain` says, so do not advise to change the
-        // flag.
+        // An interrupt shortens the drain period regardless of `--drain`, so do not suggest that flag.
         let advice = match result.ended {
             Ended::Interrupted => "",
             _ => "; --drain waits longer",

@@ -1,5 +1,5 @@
-//! Reads the body of a response where counting its bytes is not enough: for the events of a watch, the next page of a list, the
-//! version that a write has made, and captured values.
+//! Inspects a response body when counting its bytes is not enough. Extracts watch events, the continue token of a list,
+//! the resource version of a write, and captured values.
 
 use std::{cell::Cell, rc::Rc};
 
@@ -13,8 +13,9 @@ use super::{
 };
 use crate::request::ExchangeKind;
 
-/// Until a template has had a valid gzip response, so much of each body is decoded even if no text is needed. This detects a
-/// proxy that damages every response, at a cost that does not grow with the number of requests.
+/// Until a template has received a valid gzip response, this many bytes of each body are decoded even if the content is
+/// not needed. This detects a proxy that corrupts every response, at a cost that does not grow with the number of
+/// requests.
 const VERIFIED_GZIP_BYTES: u64 = 16 << 10;
 
 #[derive(Debug)]
@@ -23,18 +24,18 @@ pub(crate) struct Body {
     capture: Option<Capture>,
     watch: Option<WatchScanner>,
     metadata: Option<Metadata>,
-    /// Number of events of all watches of a template.
+    /// Event count, shared by all watches of the template.
     events: Rc<Cell<u64>>,
-    /// The decompressor; none if the body is not compressed.
+    /// The decompressor; `None` if the body is not compressed.
     gzip: Option<Box<Gzip>>,
     gzip_error: Option<GzipError>,
-    /// True if this client ends the response before the server does.
+    /// True if the client ends the response before the server does.
     is_cancelled: bool,
 }
 
 impl Body {
-    /// None if only the bytes of the body are to be counted. `header` looks up a response header by its lower-case name. An
-    /// unsuccessful response has no events, but may have values to capture.
+    /// Returns `None` if the body only needs to be counted. `header` looks up a response header by its lower-case name.
+    /// An unsuccessful response has no watch events, but may have values to capture.
     pub(crate) fn new(
         request: &Prepared,
         is_success: bool,
@@ -89,7 +90,7 @@ impl Body {
             .map_or(0, |capture| capture.write(out))
     }
 
-    /// Reads the next piece of the body. Returns `Done` if the rest is not needed.
+    /// Processes the next chunk of the body. Returns `Done` if the rest is not needed.
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Step {
         if let Some(mut gzip) = self.gzip.take() {
             let result = gzip.decode(bytes, |text| {
@@ -111,12 +112,12 @@ impl Body {
         }
     }
 
-    /// Notes that this client ends the response, possibly within a gzip member.
+    /// Marks the response as ended by the client, possibly in the middle of a gzip member.
     pub(crate) fn cancel(&mut self) {
         self.is_cancelled = true;
     }
 
-    /// Verifies the encoding after the last byte. None if the body is not compressed.
+    /// Verifies the encoding after the last byte. Returns `None` if the body is not compressed.
     pub(crate) fn finish_gzip(&mut self) -> Option<Result<(), GzipError>> {
         let gzip = self.gzip.as_mut()?;
         Some(match self.gzip_error.map_or_else(|| gzip.finish(), Err) {
@@ -125,14 +126,14 @@ impl Body {
         })
     }
 
-    /// True if the text of the body is still needed, so that it must be decompressed.
+    /// Returns true if the content of the body is still needed, and must therefore be decompressed.
     fn is_reading(&self) -> bool {
         self.watch.is_some()
             || self.capture.as_ref().is_some_and(Capture::is_reading)
             || self.metadata.as_ref().is_some_and(Metadata::is_reading)
     }
 
-    /// Reads the next piece of the decompressed text.
+    /// Scans the next chunk of decompressed content.
     fn read(&mut self, text: &[u8]) {
         if let Some(capture) = &mut self.capture {
             capture.take(text);
@@ -155,23 +156,23 @@ impl Body {
         self.watch.as_ref().and_then(WatchScanner::error_status)
     }
 
-    /// The token of a list's next page; none on the last page.
+    /// The continue token of a list; `None` on the last page.
     pub(crate) fn next_page(&self) -> Option<String> {
         self.metadata.as_ref()?.text(Field::Continue)
     }
 
-    /// The version of the object that a write has made or deleted.
+    /// The resource version of the object that a write changed or deleted.
     pub(crate) fn written_version(&self) -> Option<u64> {
         let version = self.metadata.as_ref()?.text(Field::ResourceVersion)?;
         version.parse().ok()
     }
 
-    /// Versions of the objects in a watch's events since the last call of this function.
+    /// Drains the resource versions of the watch events received since the last call.
     pub(crate) fn take_versions(&mut self) -> impl Iterator<Item = u64> {
         self.watch.iter_mut().flat_map(WatchScanner::take_versions)
     }
 
-    /// True if a list may have a next page that cannot be told.
+    /// Returns true if a list page was too large to determine whether another page follows.
     pub(crate) fn is_too_long(&self) -> bool {
         self.metadata.as_ref().is_some_and(Metadata::is_too_long)
     }
@@ -185,8 +186,8 @@ impl Body {
                 .is_some_and(|watch| !watch.is_initial_end())
     }
 
-    /// Size of a complete body before compression. None if the body was not compressed, or belongs to a watch, which is cut
-    /// off.
+    /// Uncompressed size of a complete body. Returns `None` if the body was not compressed, or belongs to a watch,
+    /// whose stream is truncated.
     pub(crate) fn uncompressed_bytes(&self) -> Option<u64> {
         let gzip = self.gzip.as_ref().filter(|_| self.watch.is_none());
         gzip.map(|gzip| gzip.uncompressed_bytes())

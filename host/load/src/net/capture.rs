@@ -1,8 +1,9 @@
 //! Captures values from a response while it is being received: headers by name, and parts of the JSON body by JSON pointer.
 //!
-//! Only the captured values are kept, and the rest of the body is ignored once all are known, so capturing is cheap even if
-//! many clients read large lists. A pointer is settled once its value was read, or once the object or list that would contain
-//! the value has ended. If the body breaks off, the values captured before still count.
+//! Only the captured values are stored, and the rest of the body is ignored once all of them are known. Capturing is
+//! therefore cheap even if many clients read large lists. A pointer is resolved once its value has been read, or once
+//! the object or array that would contain the value has ended. If the body is truncated, the values captured so far
+//! remain valid.
 //!
 //! The JSON is not validated, only split into values. Bodies that are not JSON yield no values.
 
@@ -12,14 +13,14 @@ use serde_json::Value;
 
 use crate::request::HEADER;
 
-/// Only this much of a response is searched for a source's values.
+/// Only this many bytes of a response are scanned for a source's values.
 const MAX_TEXT_BYTES: usize = 1 << 20;
-/// Largest total size of the values captured from one response; further ones become null.
+/// Maximum total size of the values captured from one response; further values become null.
 const MAX_VALUE_BYTES: usize = 64 << 10;
-/// Most pointers of a template; a template with more is rejected.
+/// Maximum number of pointers per template; a template with more is rejected.
 pub(crate) const MAX_POINTERS: usize = 32;
 
-/// Headers and pointers that are captured from the answers to one template.
+/// The headers and JSON pointers to capture from the responses to one template.
 #[derive(Debug, Default)]
 pub(crate) struct Pointers {
     /// Unescaped tokens of each pointer; empty for a header.
@@ -28,11 +29,11 @@ pub(crate) struct Pointers {
     headers: Vec<(usize, String)>,
 }
 
-/// A set of pointers of a template, one bit for each.
+/// A bit set of a template's pointers.
 type Set = u32;
 
 impl Pointers {
-    /// Parses RFC 6901 pointers and header names. The error is the first text that is neither.
+    /// Parses RFC 6901 pointers and header names. On error, returns the first string that is neither.
     pub(crate) fn parse(pointers: &[String]) -> Result<Self, String> {
         let name = |pointer: &String| Some(pointer.strip_prefix(HEADER)?.to_owned());
         let headers = pointers.iter().enumerate();
@@ -73,36 +74,36 @@ pub(crate) struct Capture {
     pointers: Rc<Pointers>,
     /// Pointers whose value may still follow.
     unsettled: Set,
-    /// The captured values as JSON, by the index of their pointer; empty if there is none.
+    /// The captured values as JSON, indexed by pointer; empty if nothing was captured.
     found: Vec<Vec<u8>>,
-    /// The open objects and lists on the way to wanted values, outermost first.
+    /// The open objects and arrays that lead to wanted values, outermost first.
     path: Vec<Container>,
     at: At,
-    /// The key or wanted value that is being read, as far as it has arrived.
+    /// The received part of the current key or wanted value.
     text: Vec<u8>,
     seen_bytes: usize,
-    /// Only this much of the response is searched for values.
+    /// Only this many bytes of the response are scanned.
     most_bytes: usize,
 }
 
 #[derive(Debug)]
 struct Container {
     is_list: bool,
-    /// Pointers to values inside this object or list.
+    /// Pointers to values inside this object or array.
     wanted: Set,
-    /// Number of list elements so far.
+    /// Number of array elements so far.
     elements: usize,
 }
 
 /// Position of the next byte in the JSON structure.
 #[derive(Clone, Copy, Debug)]
 enum At {
-    /// Between the members of the innermost open object or list.
+    /// Between the members of the innermost open object or array.
     Members,
     Key {
         is_escaped: bool,
     },
-    /// Before a value that these pointers refer to, or that contains what they refer to.
+    /// Before a value that is, or contains, the target of these pointers.
     Before(Set),
     Within(Within),
 }
@@ -112,7 +113,7 @@ enum At {
 struct Within {
     wanted: Set,
     is_kept: bool,
-    /// Number of objects and lists that are open inside the value.
+    /// Number of open objects and arrays inside the value.
     depth: usize,
     is_string: bool,
     is_escaped: bool,
@@ -136,7 +137,7 @@ impl Capture {
         }
     }
 
-    /// Searches the whole response, however long it is.
+    /// Creates a capture that scans the whole response, regardless of its size.
     pub(crate) fn to_the_end(pointers: &Rc<Pointers>) -> Self {
         Self {
             most_bytes: usize::MAX,
@@ -144,7 +145,7 @@ impl Capture {
         }
     }
 
-    /// Captures headers; `header` looks one up by its name.
+    /// Captures headers; `header` looks up a header by name.
     pub(crate) fn take_headers(&mut self, header: impl Fn(&str) -> Option<Vec<u8>>) {
         let pointers = Rc::clone(&self.pointers);
         for (number, name) in &pointers.headers {
@@ -160,7 +161,7 @@ impl Capture {
         self.unsettled != 0
     }
 
-    /// Reads the next piece of the body.
+    /// Scans the next chunk of the body.
     pub(crate) fn take(&mut self, piece: &[u8]) {
         let room = self.most_bytes.saturating_sub(self.seen_bytes);
         for &byte in piece.iter().take(room) {
@@ -240,7 +241,7 @@ impl Capture {
         }
     }
 
-    /// Pointers that lead to, or into, the member `token` of the innermost open object or list.
+    /// Pointers that lead to, or into, the member `token` of the innermost open object or array.
     fn below(&self, token: &str) -> Set {
         let Some(container) = self.path.last() else {
             return 0;
@@ -279,7 +280,7 @@ impl Capture {
         self.go_on(within, byte);
     }
 
-    /// Reads a further byte of a value, or the byte that ends a number, `true`, `false` or `null`.
+    /// Reads the next byte of a value, or the delimiter after a number, `true`, `false` or `null`.
     fn go_on(&mut self, mut within: Within, byte: u8) {
         let is_plain_end = matches!(byte, b',' | b'}' | b']' | b' ' | b'\t' | b'\n' | b'\r');
         if within.depth == 0 && !within.is_string && is_plain_end {
@@ -325,7 +326,7 @@ impl Capture {
         self.settle(within.wanted);
     }
 
-    /// Stores a captured value, if there is room.
+    /// Stores a captured value unless it exceeds the size limit.
     fn found(&mut self, number: usize, value: &Value) {
         let json = value.to_string();
         let kept = self.found.iter().map(Vec::len).sum::<usize>();
@@ -336,13 +337,14 @@ impl Capture {
         }
     }
 
-    /// Marks pointers as settled: no other value can follow for them.
+    /// Marks pointers as resolved: no further value can match them.
     fn settle(&mut self, pointers: Set) {
         self.unsettled &= !pointers;
         self.at = At::Members;
     }
 
-    /// A text that exceeds the limit is cut. It is then invalid JSON, and matches neither a key nor a value.
+    /// Buffers a byte. Text that exceeds the limit is truncated; it is then invalid JSON, and matches neither a key nor
+    /// a value.
     fn keep(&mut self, byte: u8) {
         if self.text.len() < MAX_VALUE_BYTES {
             self.text.push(byte);

@@ -1,4 +1,5 @@
-//! Looks into CBOR as API servers write it: keys and texts are byte strings, and members come in any order.
+//! Looks up values in CBOR as API servers encode it: keys and strings are byte strings, and map entries come in any
+//! order.
 
 use cbor4ii::core::{
     dec::{Decode, IgnoredAny, Read as _, Reference, if_major},
@@ -7,14 +8,14 @@ use cbor4ii::core::{
     utils::SliceReader,
 };
 
-/// Length of the first value; none if it has not arrived whole.
+/// Length of the first value; `None` if the value is incomplete.
 pub(super) fn value_len(bytes: &[u8]) -> Option<usize> {
     let mut reader = SliceReader::new(bytes);
     IgnoredAny::decode(&mut reader).ok()?;
     Some(bytes.len() - rest(reader).len())
 }
 
-/// The value under these keys, still encoded.
+/// The encoded value at the path `keys`.
 pub(super) fn find<'a>(value: &'a [u8], keys: &[&str]) -> Option<&'a [u8]> {
     keys.iter()
         .try_fold(value, |value, key| member(value, key.as_bytes()))
@@ -34,11 +35,11 @@ fn read<'a, T: Decode<'a>>(value: &'a [u8]) -> Option<T> {
 
 fn member<'a>(value: &'a [u8], key: &[u8]) -> Option<&'a [u8]> {
     let mut reader = SliceReader::new(value);
-    // Objects begin with the tag "self-described CBOR".
+    // Objects start with the "self-described CBOR" tag.
     while is_tag(&mut reader) {
         Tag::tag(&mut reader).ok()?;
     }
-    // Kubernetes writes the number of members first, never maps without one.
+    // Kubernetes writes only definite-length maps.
     for _ in 0..Map::len(&mut reader).ok()?? {
         let Bytes(name) = <Bytes<&[u8]>>::decode(&mut reader).ok()?;
         if name == key {

@@ -1,8 +1,9 @@
-//! A connection that survives the loss of its socket. It queues clients for streams, handles GOAWAY, and redials with backoff.
+//! A pooled connection that survives the loss of its socket. It queues clients for streams, handles GOAWAY, and
+//! reconnects with backoff.
 //!
-//! Clients get streams in the order in which they asked. A socket that received a GOAWAY or was lost takes no new streams; a
-//! new one is dialled at once, while the old one finishes its exchanges. While there is no socket, each failed dial fails the
-//! requests that are queued.
+//! Clients get streams in FIFO order. A socket that received a GOAWAY or was lost accepts no new streams; a replacement
+//! is dialled immediately, while the old socket finishes its exchanges. While there is no socket, each failed dial
+//! fails the queued requests.
 
 use std::{
     cell::{Cell, RefCell},
@@ -25,27 +26,27 @@ use super::{
 };
 use crate::plan::Protocol;
 
-/// Pause after a failed dial. It doubles with each failure, up to `MAX_BACKOFF`.
+/// Delay after a failed dial. It doubles with each failure, up to `MAX_BACKOFF`.
 const FIRST_BACKOFF: Duration = Duration::from_millis(50);
 const MAX_BACKOFF: Duration = Duration::from_secs(2);
 
-/// Counters over all connections of a shard, since they were opened.
+/// Cumulative counters for all connections in a shard's connection pool.
 #[derive(Debug, Default)]
 pub(crate) struct ConnectionCounts {
     pub(crate) goaways: Cell<u64>,
     pub(crate) redials: Cell<u64>,
 }
 
-/// A connection to the server, on whichever socket is open now.
+/// A logical connection to the server, backed by the currently open socket.
 pub(crate) struct Connection {
     dialer: Rc<Dialer>,
     counts: Rc<ConnectionCounts>,
     socket: RefCell<Option<HttpSocket>>,
     waiting: RefCell<VecDeque<u32>>,
-    /// The clients that use the connection; none between phases.
+    /// The clients that use the connection; `None` between phases.
     clients: RefCell<Option<Rc<dyn Clients>>>,
     is_closed: Cell<bool>,
-    /// Number of clients that wait for an answer on it. The phase keeps the count.
+    /// Number of clients waiting for a response on this connection. The phase maintains the count.
     pub(crate) in_flight: Cell<u32>,
 }
 
@@ -55,7 +56,7 @@ enum HttpSocket {
     Http1(Rc<Http1Socket>),
 }
 
-/// A request that was sent; can be cancelled before its answer has come.
+/// A handle to a sent request, which can be cancelled until its response is complete.
 #[derive(Debug)]
 pub(crate) struct OpenStream {
     socket: HttpSocket,
@@ -63,7 +64,7 @@ pub(crate) struct OpenStream {
 }
 
 impl OpenStream {
-    /// Cancels the exchange and returns it, or none if it has already ended.
+    /// Cancels and returns the exchange. Returns `None` if it has already ended.
     pub(crate) fn cancel(self) -> Option<Exchange> {
         match self.socket {
             HttpSocket::Http2(socket) => socket.cancel(self.id),
@@ -97,7 +98,7 @@ impl HttpSocket {
 }
 
 impl Connection {
-    /// Opens a connection; also returns how long that took.
+    /// Opens a connection, and returns it with the time that connecting took.
     pub(crate) async fn open(
         dialer: Rc<Dialer>,
         counts: Rc<ConnectionCounts>,
@@ -143,7 +144,7 @@ impl Connection {
         self.socket.borrow().as_ref().map_or(0, HttpSocket::room)
     }
 
-    /// The server's limit of concurrent streams. None with HTTP/1.1, and while there is no socket.
+    /// The server's concurrent stream limit. `None` for HTTP/1.1, and while there is no socket.
     pub(crate) fn max_streams(&self) -> Option<u32> {
         match &*self.socket.borrow() {
             Some(HttpSocket::Http2(socket)) => Some(socket.max_streams()),
@@ -161,7 +162,7 @@ impl Connection {
         self.socket.borrow().is_some()
     }
 
-    /// True once any connection of the shard was told to go away, or was dialled again.
+    /// True once any connection in the pool has received a GOAWAY or has reconnected.
     pub(crate) fn has_seen_losses(&self) -> bool {
         self.counts.goaways.get() + self.counts.redials.get() > 0
     }
@@ -171,7 +172,7 @@ impl Connection {
         self.waiting.borrow().is_empty() && self.room() > 0
     }
 
-    /// Queues a client for a stream. [`Clients::take_turn`] is called when one is free.
+    /// Queues a client for a stream. [`Clients::on_stream_available`] is called when a stream is available.
     pub(crate) fn wait(&self, client: u32) {
         self.waiting.borrow_mut().push_back(client);
     }
@@ -181,8 +182,8 @@ impl Connection {
         self.waiting.borrow_mut().retain(|&other| other != client);
     }
 
-    /// Sends a request. Only for a client that found the connection free or was given its turn. None if no stream is free after
-    /// all.
+    /// Sends a request. Call this only if the connection is available, or from [`Clients::on_stream_available`].
+    /// Returns `None` if no stream is available after all.
     pub(crate) fn send(
         self: &Rc<Self>,
         exchange: Exchange,
@@ -214,7 +215,7 @@ impl Connection {
         Some(OpenStream { socket, id })
     }
 
-    /// Gives free streams to the clients that are queued.
+    /// Assigns available streams to the queued clients.
     fn give_turns(&self) {
         while !self.waiting.borrow().is_empty() && self.room() > 0 {
             let next = self.waiting.borrow_mut().pop_front();
@@ -225,7 +226,7 @@ impl Connection {
         }
     }
 
-    /// Passes events on to the clients, and then gives free streams to those that are queued.
+    /// Delivers pending events to the clients, then assigns available streams to the queued clients.
     fn tell(self: &Rc<Self>, socket: &Rc<Http2Socket>) {
         if !socket.is_usable() {
             self.retire(&HttpSocket::Http2(Rc::clone(socket)));
@@ -264,7 +265,7 @@ impl Connection {
         }
     }
 
-    /// Ends the connection for good: no new socket is dialled.
+    /// Closes the connection permanently; no new socket is dialled.
     pub(crate) fn close(&self) {
         self.is_closed.set(true);
         if let Some(socket) = self.socket.take() {
@@ -281,14 +282,14 @@ async fn drive_http2(connection: Rc<Connection>, socket: Rc<Http2Socket>, mut st
 
 async fn drive_http1(connection: Rc<Connection>, socket: Rc<Http1Socket>, driver: Driver) {
     tokio::select! {
-        // An error of the driver also ends the exchange, which reports the error.
+        // A driver error also ends the exchange, which reports the error.
         _ = driver => {}
         () = socket.discarded.notified() => {}
     }
     connection.retire(&HttpSocket::Http1(socket));
 }
 
-/// Dials until there is a socket again.
+/// Dials with exponential backoff until the connection has a socket again.
 async fn redial(connection: Rc<Connection>, at_once: bool) {
     let mut attempt = 0;
     if !at_once {
@@ -306,7 +307,7 @@ async fn redial(connection: Rc<Connection>, at_once: bool) {
             }
             Err(error) => {
                 tracing::debug!(%error, attempt, "redial failed");
-                // Take the whole queue first, so that clients that queue again at once wait for the next dial.
+                // Take the whole queue first, so that clients that requeue immediately wait for the next dial.
                 let waiting = connection.waiting.take();
                 let clients = connection.clients.borrow().clone();
                 if let Some(clients) = clients {
@@ -322,7 +323,7 @@ async fn redial(connection: Rc<Connection>, at_once: bool) {
     }
 }
 
-/// Pause before a dial; `attempt` counts from 0 after the connection was lost.
+/// Delay before a dial; `attempt` counts from 0 after the connection was lost.
 fn backoff(attempt: u32) -> Duration {
     FIRST_BACKOFF
         .saturating_mul(1 << attempt.min(16))

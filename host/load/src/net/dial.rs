@@ -1,4 +1,4 @@
-//! From a target to a connected, encrypted byte stream: resolve, dial, proxy, TLS.
+//! Establishes an encrypted byte stream to a target: DNS lookup, TCP connect, proxy tunnel and TLS handshake.
 
 use std::{
     future::Future,
@@ -32,7 +32,7 @@ pub(crate) struct Dialed {
 /// Opens connections to one target.
 pub(crate) struct Dialer {
     target: Arc<Target>,
-    /// The settings of the target, with ALPN.
+    /// The target's TLS settings, with ALPN.
     tls: Option<Tls>,
     protocol: Protocol,
     timeout: Duration,
@@ -89,7 +89,7 @@ impl Dialer {
         }
     }
 
-    /// Resolves the host, dials, asks the proxy for a tunnel, and does the TLS handshake.
+    /// Resolves the host, dials, opens the proxy tunnel, and performs the TLS handshake.
     pub(crate) async fn dial(&self) -> Result<Dialed, ConnectError> {
         let started = Instant::now();
         let url = self.target.url();
@@ -124,7 +124,7 @@ impl Dialer {
         })
     }
 
-    /// Tries one address after the other. Each gets an equal share of the remaining time.
+    /// Tries the addresses in order. Each attempt gets an equal share of the remaining time.
     async fn connect(
         &self,
         started: Instant,

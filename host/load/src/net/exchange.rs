@@ -1,4 +1,4 @@
-//! The interface between clients and protocols: a [`Prepared`] request goes in, a [`Completion`] comes out.
+//! The interface between clients and protocols: a [`PreparedRequest`] goes in, a [`Completion`] comes out.
 
 use std::{rc::Rc, time::Instant};
 
@@ -17,10 +17,10 @@ use crate::{
     request::ExchangeKind,
 };
 
-/// Clients that send requests on connections.
+/// Callbacks for the clients that send requests on connections.
 pub(crate) trait Clients {
     fn hear(&self, event: Event);
-    /// Called when a stream is free for a queued client. The client must use the stream before it returns.
+    /// Called when a stream is available for a queued client. The client must use the stream before this call returns.
     fn take_turn(&self, client: u32);
 }
 
@@ -40,9 +40,9 @@ pub(crate) struct Completion {
     pub(crate) status: u16,
     /// `Retry-After` in whole seconds.
     pub(crate) retry_after: Option<u64>,
-    /// When the last byte was received (for a watch, the response headers), or when the request was given up.
+    /// When the last byte was received (for a watch, the response headers), or when the request was cancelled.
     pub(crate) ended: Instant,
-    /// Received bytes of the body, compressed or not.
+    /// Size of the body as received, compressed or not.
     pub(crate) bytes: u64,
     pub(crate) body: Option<Box<Body>>,
     pub(crate) end: End,
@@ -57,23 +57,23 @@ pub(crate) enum End {
     ErrorEvent(u16),
     /// A watch ended before its initial events were complete.
     NoBookmark,
-    /// A page of a list was too long to find out whether there is another one.
+    /// A page of a list was too large to determine whether another page follows.
     LongPage,
     /// A 2xx response to a request for API objects has another content type.
     ContentType(UnexpectedType),
     /// The compressed body could not be decoded.
     Gzip(GzipError),
-    /// The HTTP/2 stream ended without a complete answer.
+    /// The HTTP/2 stream ended without a complete response.
     Stream(http2::StreamEnd),
     /// The connection was lost, or could not be opened.
     Lost(Lost),
     /// The connection was lost before the request was sent on it.
     Unsent(Lost),
-    /// No answer before the deadline.
+    /// No response before the deadline.
     Deadline,
-    /// No free stream before the deadline.
+    /// No stream became available before the deadline.
     NoStream,
-    /// No answer by the end of the time that the load waits for its last answers.
+    /// No response by the end of the drain period.
     GivenUp,
     /// The user aborted the run.
     Aborted,
@@ -92,13 +92,13 @@ impl Completion {
         }
     }
 
-    /// The token of the next page, for a list that is followed to its end.
+    /// The continue token of a paginated list, if the page was complete and another page follows.
     pub(crate) fn next_page(&self) -> Option<String> {
         let body = self.body.as_ref()?;
         matches!(self.end, End::Complete).then(|| body.next_page())?
     }
 
-    /// The server has not processed the request, so it may be sent again.
+    /// Returns true if the server has not processed the request, so that it is safe to resend.
     pub(crate) fn is_unprocessed(&self) -> bool {
         let is_refused = matches!(
             self.end,
@@ -115,22 +115,23 @@ impl Completion {
         matches!(self.end, End::Deadline | End::NoStream)
     }
 
-    /// True if the request was given up while it waited: the real response time is longer than the time until `ended`.
+    /// Returns true if the request was cancelled while waiting. Its true response time is longer than the time until
+    /// `ended_at`.
     pub(crate) fn is_timeout(&self) -> bool {
         self.has_reached_deadline() || matches!(self.end, End::GivenUp)
     }
 }
 
-/// A running exchange, and the part of the response that has arrived.
+/// An in-flight exchange, and the part of its response that has arrived.
 #[derive(Debug)]
 pub(crate) struct Exchange {
     pub(crate) client: u32,
     pub(crate) request: Rc<Prepared>,
-    /// The request's own path, if it does not use that of its template.
+    /// The request's path, if it overrides the template's path.
     path: Option<PathAndQuery>,
     pub(crate) sent: Instant,
     status: u16,
-    /// The expectation that the body has yet to meet, or the reason why the response is no API response.
+    /// The expectation that the body has yet to meet, or the reason why the response is not an API response.
     content: Result<Expected, UnexpectedType>,
     /// When the response headers arrived.
     began: Instant,
@@ -160,7 +161,7 @@ impl Exchange {
         }
     }
 
-    /// Takes the response headers. True if this is a watch that must be held open.
+    /// Processes the response headers. Returns true if this is a watch that must be held open.
     pub(crate) fn begin(
         &mut self,
         status: u16,
@@ -209,7 +210,7 @@ impl Exchange {
         self.is_success() && matches!(self.request.kind, ExchangeKind::Watch { .. })
     }
 
-    /// Takes the next piece of the body. Returns `Done` if the rest is not needed.
+    /// Processes the next chunk of the body. Returns `Done` if the rest is not needed.
     pub(crate) fn take(&mut self, piece: &[u8], stamp: &Stamp) -> Step {
         if self.bytes == 0 && !piece.is_empty() {
             self.check_body(piece.first().copied());
@@ -226,17 +227,17 @@ impl Exchange {
         step
     }
 
-    /// Ends a held watch on the client's side, which may be in the middle of an event.
+    /// Closes a held watch from the client side, possibly in the middle of an event.
     pub(crate) fn close_watch(mut self, at: Instant) -> Completion {
         if let Some(body) = &mut self.body {
             body.cancel();
         }
-        // A watch may have had no event.
+        // A watch may have received no events.
         self.content = self.content.map(|_| Expected::Anything);
         self.complete(End::Complete, at)
     }
 
-    /// How a response ended that was received as far as needed.
+    /// Validates a response that was received as far as needed, and returns how the exchange ended.
     fn check_complete(&mut self) -> End {
         self.check_body(None);
         if let Err(unexpected) = &self.content {
@@ -259,7 +260,7 @@ impl Exchange {
         }
     }
 
-    /// `at` is when the last bytes were received, or when the exchange was ended.
+    /// `ended_at` is when the last bytes were received, or when the exchange was cancelled.
     pub(crate) fn complete(mut self, end: End, at: Instant) -> Completion {
         let end = match end {
             End::Complete => self.check_complete(),
@@ -283,7 +284,7 @@ impl Exchange {
     }
 }
 
-/// Reads a `Retry-After` in seconds. As in kperf, a date is ignored, and the request is not retried.
+/// Parses a `Retry-After` value in seconds. As in kperf, a date is ignored, and the request is not retried.
 fn parse_retry_after(value: &[u8]) -> Option<u64> {
     std::str::from_utf8(value).ok()?.trim().parse().ok()
 }

@@ -1,13 +1,14 @@
 //! Decodes gzip bodies, which consist of one or more members (RFC 1952, section 2.2). From Kubernetes 1.37 on, a compressed
 //! watch has one member per flush.
 //!
-//! Decoding a large list costs many times more CPU than receiving it, so a body is decoded only as far as its text is needed.
+//! Decoding a large list costs many times more CPU than receiving it, so a body is decoded only as far as its content
+//! is needed.
 
 use std::io::Write as _;
 
 use flate2::write::GzDecoder;
 
-/// Compressed bytes that are decoded at a time. gzip can expand them a thousandfold.
+/// Number of compressed bytes to decode at a time. gzip can expand them a thousandfold.
 const CHUNK_BYTES: usize = 1024;
 /// The start of every member: the magic number and the deflate method.
 const MAGIC: [u8; 3] = [0x1f, 0x8b, 8];
@@ -25,15 +26,15 @@ pub(crate) enum GzipError {
 /// Decodes one body.
 #[derive(Debug)]
 pub(crate) struct Gzip {
-    /// The decoder of the current member. None before the first byte, and once bytes were skipped.
+    /// The decoder of the current member. `None` before the first byte, and once bytes have been skipped.
     member: Option<GzDecoder<Vec<u8>>>,
     is_text_needed: bool,
-    /// So many bytes are decoded to detect errors, even if their text is not needed.
+    /// This many bytes are decoded to detect errors, even if the output is not needed.
     verify_bytes: u64,
     received_bytes: u64,
-    /// None once bytes were skipped.
+    /// `None` once bytes have been skipped.
     decoded_bytes: Option<u64>,
-    /// The last four bytes received. At the end of a member they hold the length of its text.
+    /// The last four bytes received. At the end of a member, they hold its uncompressed length.
     tail: [u8; 4],
 }
 
@@ -49,7 +50,7 @@ impl Gzip {
         }
     }
 
-    /// Decodes the next bytes of the body and passes the text to `read`, until `read` returns false.
+    /// Decodes the next bytes of the body and passes the output to `read`, until `read` returns false.
     pub(crate) fn decode(
         &mut self,
         bytes: &[u8],
@@ -118,14 +119,15 @@ impl Gzip {
         let Some(mut member) = self.member.take() else {
             return Ok(());
         };
-        // The decoder has no other way to report that its trailer is complete than to accept no further byte.
+        // The decoder signals a complete trailer only by accepting no further bytes.
         match member.write(&[0]) {
             Ok(0) => member.try_finish().map_err(|_| GzipError::Corrupt),
             _ => Err(GzipError::Truncated),
         }
     }
 
-    /// Length of the text of a complete body. If bytes were skipped, the length of the last member's text modulo 4 GiB.
+    /// Uncompressed size of a complete body. If bytes were skipped, this is the uncompressed size of the last member
+    /// modulo 4 GiB.
     pub(crate) fn uncompressed_bytes(&self) -> u64 {
         self.decoded_bytes
             .unwrap_or(u32::from_le_bytes(self.tail).into())

@@ -28,7 +28,7 @@ use super::{
     stream::ByteStream,
 };
 
-/// Moves data between hyper and the socket; must be polled for that.
+/// Moves data between hyper and the socket while it is polled.
 pub(crate) type Driver = http1::Connection<TokioIo<ByteStream>, Full<Bytes>>;
 
 #[derive(Debug)]
@@ -36,15 +36,15 @@ pub(crate) struct Http1Socket {
     send: RefCell<SendRequest<Full<Bytes>>>,
     stamp: Rc<Stamp>,
     exchange: RefCell<Option<Exchange>>,
-    /// True from the moment when a request is sent until the socket can take the next one.
+    /// True from sending a request until the socket can accept the next request.
     is_busy: Cell<bool>,
     /// True if the rest of a response was skipped, so that the socket is about to close.
     is_closing: Cell<bool>,
     pub(crate) was_used: Cell<bool>,
     /// The task that waits for the response.
     pub(crate) task: RefCell<Option<AbortHandle>>,
-    /// Tells the driver to close the socket after a request was given up. Otherwise the rest of the response could be taken for
-    /// the response to the next request.
+    /// Signals the driver to close the socket after a request was cancelled. Otherwise the rest of the response could
+    /// be mistaken for the response to the next request.
     pub(crate) discarded: Notify,
 }
 
@@ -113,8 +113,8 @@ impl Http1Socket {
             if let Some(exchange) = socket.cancelled() {
                 let at = match end {
                     End::Complete => socket.stamp.received_after(exchange.sent),
-                    // Nothing was received at the end of a failed exchange, so the receive time would be that of an earlier
-                    // read.
+                    // A failed exchange does not end with received data, so the receive timestamp would belong to an
+                    // earlier read.
                     _ => Instant::now(),
                 };
                 clients.hear(Event::Completed(exchange.complete(end, at)));
@@ -172,7 +172,7 @@ impl Http1Socket {
         self.exchange.borrow_mut().take()
     }
 
-    /// Cancels the exchange and closes the socket. None if the exchange has already ended.
+    /// Cancels the exchange and closes the socket. Returns `None` if the exchange has already ended.
     pub(crate) fn cancel(&self) -> Option<Exchange> {
         let exchange = self.cancelled()?;
         if let Some(task) = self.task.borrow_mut().take() {

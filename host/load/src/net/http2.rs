@@ -1,7 +1,7 @@
-//! HTTP/2 without I/O: bytes in, bytes out, and a receiver for each response.
+//! A sans-I/O HTTP/2 client: bytes in, bytes out, and a handler for each response.
 //!
-//! A library such as h2 is not used, because its CPU time per request and its late writes would distort the measured times.
-//! [`machine`] is one connection; [`super::http2_socket`] connects it to a socket.
+//! A library such as h2 is not used, because its CPU cost per request and its delayed writes would distort the measured
+//! latencies. [`state_machine`] implements one connection; [`super::http2_socket`] connects it to a socket.
 
 use http::uri::{Authority, Scheme};
 

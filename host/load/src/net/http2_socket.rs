@@ -1,7 +1,7 @@
-//! Connects an HTTP/2 [`Machine`] to a socket: one task moves the bytes between them.
+//! Connects an HTTP/2 [`StateMachine`] to a socket. One task moves the bytes between them.
 //!
-//! After each read, the clients receive their responses. The requests that they send in return are written in the same turn of
-//! the task.
+//! After each read, the clients receive their responses. Any requests that they send in return are written in the same
+//! poll of the task.
 
 use std::{
     cell::{Cell, RefCell},
@@ -28,18 +28,20 @@ use super::{
     stream::{ByteStream, READ_BYTES},
 };
 
-/// Bytes that a task reads before it lets other connections run, so that small responses do not wait for a large body.
+/// Number of bytes that a task reads before it yields to other connections, so that small responses do not wait behind
+/// a large body.
 const TURN_BYTES: usize = 128 * 1024;
-/// How often in a second a slow client reads.
+/// Number of window updates per second for a throttled stream.
 const TICKS_PER_SECOND: u32 = 10;
 
 #[derive(Debug)]
 pub(crate) struct Http2Socket {
     machine: RefCell<Machine<Incoming>>,
     heard: Rc<Heard>,
-    /// True once a request was sent. If the connection is lost before that, the server probably refuses connections.
+    /// True once a request was sent. If the connection is lost before that, the server is probably rejecting
+    /// connections.
     pub(crate) was_used: Cell<bool>,
-    /// True if the socket takes no new streams, and closes after the last one.
+    /// True if the socket accepts no new streams, and closes after the last stream has ended.
     is_retired: Cell<bool>,
     is_lost: Cell<bool>,
     /// True while clients handle events. A write follows, so requests that they send need not wake the task.
@@ -47,14 +49,14 @@ pub(crate) struct Http2Socket {
     driver: RefCell<Option<Waker>>,
 }
 
-/// Events that were not passed on to the clients yet.
+/// Events that have not been delivered to the clients yet.
 #[derive(Debug)]
 struct Heard {
     stamp: Rc<Stamp>,
     events: RefCell<VecDeque<Event>>,
 }
 
-/// Receives the response of a stream, and turns it into events.
+/// Handles the response of a stream, and turns it into events.
 #[derive(Debug)]
 struct Incoming {
     exchange: Exchange,
@@ -99,7 +101,7 @@ impl Receiver for Incoming {
 }
 
 impl Http2Socket {
-    /// Dials, and waits for the answer to a PING: the server's SETTINGS arrive before it.
+    /// Dials, then waits for a PING acknowledgement, which the server's SETTINGS precede.
     pub(crate) async fn open(dialer: &Dialer) -> Result<(Rc<Self>, ByteStream), ConnectError> {
         let started = Instant::now();
         let dialed = dialer.dial().await?;
@@ -157,7 +159,7 @@ impl Http2Socket {
         self.wake_driver();
     }
 
-    /// Opens a stream. Only call this if [`Self::room`] is above zero.
+    /// Opens a stream. Call this only if [`Self::available_streams`] is above zero.
     pub(crate) fn send(&self, exchange: Exchange, overrides: &Overrides) -> u32 {
         self.was_used.set(true);
         let request = Rc::clone(&exchange.request);
@@ -189,7 +191,7 @@ impl Http2Socket {
         id
     }
 
-    /// Lets the server send so many bytes a second on a stream, until the stream ends.
+    /// Limits the server to `bytes_per_second` on a stream, until the stream ends.
     pub(crate) async fn read_slowly(self: Rc<Self>, stream: u32, bytes_per_second: NonZeroU32) {
         let bytes = (bytes_per_second.get() / TICKS_PER_SECOND).max(1);
         while self.machine.borrow_mut().grant(stream, bytes) {
@@ -198,7 +200,7 @@ impl Http2Socket {
         }
     }
 
-    /// Cancels a stream. None if the stream has already ended.
+    /// Cancels a stream. Returns `None` if the stream has already ended.
     pub(crate) fn cancel(&self, stream: u32) -> Option<Exchange> {
         let incoming = self.machine.borrow_mut().cancel(stream)?;
         self.wake_driver();
@@ -217,8 +219,8 @@ impl Http2Socket {
         }
     }
 
-    /// Reads and writes until both would block. `tell` passes events on to the clients, between reading and writing. Ready when
-    /// the connection is closed; all exchanges on it have ended by then.
+    /// Reads and writes until both would block. `deliver_events` is called between reading and writing, to deliver
+    /// events to the clients. Returns `Ready` when the connection is closed; all of its exchanges have ended by then.
     pub(crate) fn poll(
         &self,
         stream: &mut ByteStream,
@@ -256,7 +258,7 @@ impl Http2Socket {
         self.is_lost.set(true);
         let abandoned = self.machine.borrow_mut().abandon();
         for Incoming { exchange, heard } in abandoned {
-            // The time of the last read would be wrong here: no data arrived for this exchange.
+            // The timestamp of the last read would be wrong here, because no data arrived for this exchange.
             let completion = exchange.complete(End::Lost(lost.clone()), Instant::now());
             heard.push(Event::Completed(completion));
         }
@@ -301,8 +303,8 @@ impl Http2Socket {
         }
     }
 
-    /// Finds the reason for a lost connection: a GOAWAY that the server sent before, if there is one. If the server violated
-    /// the protocol, sends it a GOAWAY.
+    /// Determines why a connection was lost, preferring an earlier GOAWAY from the server. If the server violated the
+    /// protocol, sends a GOAWAY to the server.
     fn explain(&self, lost: Lost, stream: &mut ByteStream, cx: &mut Context<'_>) -> Lost {
         let goaway = self.machine.borrow().goaway().cloned();
         match (lost, goaway) {

@@ -1,9 +1,9 @@
-//! Sets up TCP keepalive, so that the kernel notices when the peer of a silent connection is gone.
+//! Enables TCP keepalive, so that the kernel detects a dead peer on an idle connection.
 
 use nix::sys::socket::{setsockopt, sockopt};
 use tokio::net::TcpStream;
 
-/// Idle time before the kernel probes a silent connection, as in Go's HTTP client.
+/// Idle time before the kernel probes a connection, as in Go's HTTP client.
 const IDLE_SECONDS: u32 = 30;
 
 /// Without these options the connection still works, so their errors are ignored.
@@ -14,14 +14,14 @@ pub(super) fn enable(stream: &TcpStream) {
 
 #[cfg(target_os = "linux")]
 fn set_times(stream: &TcpStream) {
-    /// A connection is closed if sent bytes are not acknowledged for this long; Linux would wait for a quarter of an hour. Go's
-    /// Kubernetes clients take as long (a health check after 30 s, with 15 s to answer).
+    /// A connection is closed if sent bytes stay unacknowledged for this long; by default Linux waits about 15 minutes.
+    /// Go's Kubernetes clients take the same time (a health check after 30 s, with a 15 s timeout).
     const UNANSWERED_MILLISECONDS: u32 = 45_000;
     let _ = setsockopt(stream, sockopt::TcpKeepIdle, &IDLE_SECONDS);
     let _ = setsockopt(stream, sockopt::TcpUserTimeout, &UNANSWERED_MILLISECONDS);
 }
 
-/// macOS has no limit for unacknowledged bytes. Requests end at their own deadline there.
+/// macOS has no timeout for unacknowledged bytes, so requests end at their own deadline there.
 #[cfg(not(target_os = "linux"))]
 fn set_times(stream: &TcpStream) {
     let _ = setsockopt(stream, sockopt::TcpKeepAlive, &IDLE_SECONDS);

@@ -1,10 +1,10 @@
-//! Why a connection was lost, or could not be opened.
+//! Errors for connections that were lost or could not be opened.
 
 use std::{fmt, io};
 
 use super::http2::{GoAway, Violation};
 
-/// A step on the way to a connection.
+/// A stage of establishing a connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Stage {
     /// DNS lookup of the host.
@@ -47,7 +47,8 @@ pub(crate) enum Lost {
     /// This stage took longer than the connect timeout.
     #[error("no answer in time: {0}")]
     Timeout(Stage),
-    /// This stage failed without an I/O error: no address was found, the proxy refused, or there is no common protocol.
+    /// This stage failed without an I/O error: no address was found, the proxy rejected the tunnel, or there is no
+    /// common protocol.
     #[error("refused: {0}")]
     Refused(Stage),
     #[error("{0}")]
@@ -60,7 +61,7 @@ impl From<&io::Error> for Lost {
     }
 }
 
-/// Why a connection could not be opened. The message says where, why, and what to do next.
+/// An error opening a connection. The message names the address, the stage, the cause and a suggested fix.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("cannot connect to {address}: {stage}: {message}; {hint}")]
 pub struct ConnectError {
@@ -69,7 +70,7 @@ pub struct ConnectError {
     pub stage: Stage,
     pub message: String,
     pub hint: String,
-    /// The same reason, for requests that fail because of it.
+    /// The same cause, in the form that is reported for requests that fail because of this error.
     pub(crate) lost: Lost,
 }
 
@@ -96,13 +97,13 @@ impl ConnectError {
         }
     }
 
-    /// True if the server was reached, but does not speak HTTP/2.
+    /// True if the server was reached, but does not support HTTP/2.
     #[must_use]
     pub fn is_without_http2(&self) -> bool {
         matches!(self.lost, Lost::Refused(Stage::Tls))
     }
 
-    /// An error before the first phase, when no request can fail because of it.
+    /// Creates an error that occurs before the first phase, when no request can fail because of it.
     pub(crate) fn other(
         address: impl fmt::Display,
         stage: Stage,

@@ -1,4 +1,4 @@
-//! Finds a text in the `metadata` of an answer, in each format that API servers write.
+//! Extracts a `metadata` field from a response, in every format that API servers produce.
 
 use std::rc::Rc;
 
@@ -8,17 +8,17 @@ use super::{
     watch::protobuf,
 };
 
-/// Protobuf has these fields within this many bytes.
+/// In protobuf, the fields occur within this many leading bytes.
 const HEAD_BYTES: usize = 8 << 10;
-/// Longest page in CBOR that is kept.
+/// Maximum size of a CBOR page that is buffered.
 const MAX_CBOR_BYTES: usize = 64 << 20;
 
 /// A field of `metadata`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Field {
-    /// The token of a list's next page.
+    /// The continue token of a list.
     Continue,
-    /// The version of an object.
+    /// The resource version of an object.
     ResourceVersion,
 }
 
@@ -50,7 +50,7 @@ enum Format {
     Json(Capture),
     /// The first bytes of the body.
     Protobuf(Vec<u8>),
-    /// The whole body, because its members come in any order.
+    /// The whole body, because CBOR map entries come in any order.
     Cbor(Vec<u8>),
     Yaml {
         /// The line that is being read.
@@ -127,7 +127,7 @@ impl Metadata {
         matches!(&self.format, Format::Cbor(whole) if whole.len() > MAX_CBOR_BYTES)
     }
 
-    /// The text of this field; none if it is missing or empty, or if another field was looked for.
+    /// The value of `field`. Returns `None` if it is missing or empty, or if this scanner looks for another field.
     pub(super) fn text(&self, field: Field) -> Option<String> {
         if field != self.field {
             return None;

@@ -1,4 +1,5 @@
-//! The connections of a shard. Client i uses connection i mod conns; with HTTP/1.1, each client has its own connection.
+//! The connection pool of a shard. Client `i` uses connection `i % conns`; with HTTP/1.1, each client has its own
+//! connection.
 
 use std::{cell::RefCell, collections::BTreeMap, rc::Rc, sync::Arc, time::Duration};
 
@@ -14,7 +15,7 @@ use super::{
 };
 use crate::plan::{EngineConfig, Protocol, Target};
 
-/// Most handshakes that a shard does at once. More would only wait for the shard's core.
+/// Maximum number of concurrent handshakes per shard. Further handshakes would only compete for the shard's core.
 const CONCURRENT_DIALS: usize = 16;
 
 pub(crate) struct Pool {
@@ -22,12 +23,12 @@ pub(crate) struct Pool {
     conns: u32,
     origin: Origin,
     pub(crate) counts: Rc<ConnectionCounts>,
-    /// By the number of the connection; with HTTP/1.1, by the number of the client.
+    /// Keyed by connection index; with HTTP/1.1, by client index.
     connections: RefCell<BTreeMap<u32, Rc<Connection>>>,
 }
 
 impl Pool {
-    /// Opens the connections with these numbers, and returns how long each took.
+    /// Opens a pool with the connections in `indices`, and returns it with the connect time of each connection.
     pub(crate) async fn open(
         target: Arc<Target>,
         config: &EngineConfig,
@@ -38,7 +39,7 @@ impl Pool {
             Some(_) => (Scheme::HTTPS, 443),
             None => (Scheme::HTTP, 80),
         };
-        // As in Go's HTTP client, the port is left out if it is the default of the scheme.
+        // As in Go's HTTP client, the scheme's default port is omitted.
         let authority = if target.port == default_port {
             target.bracketed_host()
         } else {
@@ -64,7 +65,7 @@ impl Pool {
         Ok((pool, took))
     }
 
-    /// Opens connections, several at once. Stops at the first error.
+    /// Opens connections concurrently. Stops at the first error.
     async fn dial(&self, numbers: &[u32]) -> Result<Vec<Duration>, ConnectError> {
         let mut left = numbers.iter().copied();
         let mut running = JoinSet::new();
@@ -91,7 +92,7 @@ impl Pool {
         }
     }
 
-    /// The connection that each client uses. With HTTP/1.1, missing connections are opened first.
+    /// Returns the connection of each client. With HTTP/1.1, missing connections are opened first.
     pub(crate) async fn connections_of(
         &self,
         clients: &[u32],
@@ -108,7 +109,7 @@ impl Pool {
         Ok(clients.iter().filter_map(of).collect())
     }
 
-    /// Sets the receiver for the events of the connections; none between phases.
+    /// Sets the receiver of the connections' events; `None` between phases.
     pub(crate) fn set_clients(&self, clients: Option<Rc<dyn Clients>>) {
         for connection in self.connections.borrow().values() {
             connection.set_clients(clients.clone());
@@ -121,7 +122,7 @@ impl Pool {
         connections.values().any(|one| one.has_socket())
     }
 
-    /// The lowest limit of concurrent streams among the connections; none with HTTP/1.1.
+    /// The lowest concurrent stream limit among the connections; `None` for HTTP/1.1.
     pub(crate) fn max_streams(&self) -> Option<u32> {
         let connections = self.connections.borrow();
         connections
@@ -130,7 +131,7 @@ impl Pool {
             .min()
     }
 
-    /// Number of connections that this many clients use.
+    /// Number of connections that `clients` clients use.
     pub(crate) fn used_by(&self, clients: usize) -> u32 {
         clients.min(self.connections.borrow().len()) as u32
     }

@@ -1,4 +1,4 @@
-//! Requests in the form that connections take: one part prepared once per template, and one part for each request.
+//! Requests in the form that connections accept: a part that is prepared once per template, and per-request overrides.
 
 use std::{cell::Cell, num::NonZeroU32, rc::Rc};
 
@@ -24,13 +24,13 @@ pub(crate) struct Prepared {
     pub(crate) kind: ExchangeKind,
     pub(crate) bytes_per_second: Option<NonZeroU32>,
     pub(crate) pointers: Rc<Pointers>,
-    /// Events are counted while a watch is still open, as it may be held for an hour.
+    /// Events are counted while a watch is still open, because it may be held for an hour.
     pub(crate) watch_events: Rc<Cell<u64>>,
-    /// Size of the largest successful answer so far.
+    /// Size of the largest successful response so far.
     pub(crate) largest_answer: Cell<Option<u64>>,
     /// True once a compressed response was received without a decoding error.
     pub(crate) has_valid_gzip: Cell<bool>,
-    /// Where to note the versions of objects; none unless the phase both writes and watches the resource.
+    /// The log for object versions; `None` unless the phase both writes and watches the resource.
     pub(crate) versions: Option<VersionLog>,
 }
 

@@ -1,7 +1,7 @@
 //! Opens tunnels through HTTP and SOCKS5 proxies.
 //!
-//! hyper-util's tunnels are not used: their errors lack the status with which a proxy refuses (403, 407, 502), they accept no
-//! status but 200, and they do not let a SOCKS5 proxy choose between a login and none.
+//! hyper-util's tunnels are not used: their errors omit the proxy's status (403, 407, 502), they accept only status
+//! 200, and they do not let a SOCKS5 proxy choose between password authentication and no authentication.
 
 use std::{io, net::IpAddr};
 
@@ -13,11 +13,11 @@ use tokio::{
 use super::keepalive;
 use crate::plan::{Proxy, ProxyKind};
 
-/// Largest size of the headers in a proxy's answer to `CONNECT`.
+/// Maximum size of the headers in a proxy's response to `CONNECT`.
 const MAX_ANSWER_BYTES: usize = 16 * 1024;
 
 impl Proxy {
-    /// Connects to the proxy and asks it for a tunnel to a server. `host` may be a name that only the proxy can resolve.
+    /// Connects to the proxy and requests a tunnel to a server. `host` may be a name that only the proxy can resolve.
     pub async fn dial(&self, host: &str, port: u16) -> io::Result<TcpStream> {
         let stream = TcpStream::connect((self.host.as_str(), self.port)).await?;
         stream.set_nodelay(true)?;
@@ -25,7 +25,7 @@ impl Proxy {
         self.tunnel(stream, host, port).await
     }
 
-    /// Asks for a tunnel on an open connection to the proxy.
+    /// Requests a tunnel on an open connection to the proxy.
     pub async fn tunnel(
         &self,
         mut stream: TcpStream,
@@ -93,7 +93,7 @@ const VERSION: u8 = 5;
 const WITHOUT_CREDENTIALS: u8 = 0;
 const BY_PASSWORD: u8 = 2;
 
-/// Asks a SOCKS5 proxy (RFC 1928) for a tunnel. The proxy resolves the host's name, which may be known only there.
+/// Requests a tunnel from a SOCKS5 proxy (RFC 1928). The proxy resolves the host name, which may be known only there.
 async fn socks5(
     stream: &mut TcpStream,
     (host, port): (&str, u16),
@@ -155,7 +155,7 @@ async fn socks5(
     if !why.is_empty() {
         return refused(why);
     }
-    // Skip the address from which the proxy connects: the server's bytes follow it.
+    // Skip the proxy's bound address; the server's bytes follow it.
     let length = match head[3] {
         1 => 4,
         4 => 16,

@@ -18,7 +18,7 @@ thread_local! {
     static HAS_KERNEL_TIMES: Cell<bool> = const { Cell::new(false) };
 }
 
-/// True if the last data that this thread has read came with the kernel's time. Some sandboxes give none.
+/// True if this thread's last read came with a kernel timestamp. Some sandboxes provide none.
 pub(crate) fn has_kernel_times() -> bool {
     HAS_KERNEL_TIMES.get()
 }
@@ -36,7 +36,7 @@ impl Stamp {
         })
     }
 
-    /// When the latest bytes were received, but not before `sent`: a response cannot come before its request.
+    /// When the latest bytes were received, but no earlier than `sent_at`: a response cannot precede its request.
     pub(crate) fn received_after(&self, sent: Instant) -> Instant {
         self.received.get().max(sent)
     }
@@ -114,7 +114,7 @@ fn receive(
     }
     HAS_KERNEL_TIMES.set(kernel_time.is_some());
     let now = Instant::now();
-    // The kernel's timestamp is in wall-clock time. Its distance from now gives the time on the monotonic clock. If the wall
+    // The kernel's timestamp is in wall-clock time, so convert it to the monotonic clock through its age. If the wall
     // clock was set back in between, the data counts as received now.
     let age = kernel_time.and_then(|time| SystemTime::now().duration_since(time).ok());
     let received = age.and_then(|age| now.checked_sub(age)).unwrap_or(now);
@@ -124,7 +124,7 @@ fn receive(
 
 #[cfg(target_os = "linux")]
 mod kernel {
-    //! Timestamps by SO_TIMESTAMPNS: each read also returns when its latest segment was received.
+    //! Timestamps through `SO_TIMESTAMPNS`: each read also returns when its latest segment was received.
 
     use std::{
         io::{self, IoSliceMut},

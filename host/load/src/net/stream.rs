@@ -1,7 +1,7 @@
 //! The byte stream of a connection: a socket, with or without TLS.
 //!
-//! All connections of a thread read into one buffer. It is large, so that one system call brings many responses, and yet
-//! stays in the processor's cache.
+//! All connections of a thread read into one buffer. The buffer is large enough for one system call to return many
+//! responses, and small enough to stay in the CPU cache.
 
 use std::{
     cell::{Cell, RefCell},
@@ -16,11 +16,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use super::{socket::StampedSocket, tls::Tls};
 use crate::plan;
 
-/// Most bytes of one read.
+/// Maximum size of one read.
 pub(crate) const READ_BYTES: usize = 128 << 10;
-/// Most bytes that are encrypted before they are written.
+/// Maximum number of bytes that are encrypted before a write.
 const WRITE_BYTES: usize = 64 << 10;
-/// rustls takes handshake messages of up to 64 KiB, and keeps them with their records until they are whole.
+/// rustls accepts handshake messages of up to 64 KiB, and needs their records until the message is complete.
 const MAX_REST_BYTES: usize = 128 << 10;
 
 thread_local! {
@@ -28,7 +28,7 @@ thread_local! {
     static LARGEST_READ: Cell<usize> = const { Cell::new(0) };
 }
 
-/// The most bytes that a socket of this thread has had at once since the last call.
+/// Returns the size of this thread's largest socket read since the last call.
 pub(crate) fn take_largest_read() -> usize {
     LARGEST_READ.take()
 }
@@ -36,7 +36,7 @@ pub(crate) fn take_largest_read() -> usize {
 pub(crate) struct ByteStream {
     socket: StampedSocket,
     tls: Option<Tls>,
-    /// Data that came with the handshake, or did not fit into the buffer of hyper.
+    /// Data that arrived with the handshake, or did not fit into hyper's buffer.
     unread: Vec<u8>,
 }
 
@@ -49,7 +49,7 @@ impl ByteStream {
         }
     }
 
-    /// Does the TLS handshake. Returns the protocol that the server has chosen by ALPN.
+    /// Performs the TLS handshake. Returns the protocol that the server chose through ALPN.
     pub(crate) async fn encrypt(&mut self, settings: &plan::Tls) -> io::Result<Option<&[u8]>> {
         self.tls = Some(Tls::new(settings)?);
         let mut early = Vec::new();
@@ -67,8 +67,8 @@ impl ByteStream {
         }
     }
 
-    /// Reads at most `limit` bytes, and passes the data in them to `take`. Returns how many were read, which is 0 if the server
-    /// has closed the connection. `take` must not read any stream.
+    /// Reads at most `limit` bytes, and passes their plaintext to `on_data`. Returns the number of bytes read, which is
+    /// 0 if the server has closed the connection. `on_data` must not read from any stream.
     pub(crate) fn poll_receive(
         &mut self,
         cx: &mut Context<'_>,
@@ -93,7 +93,7 @@ impl ByteStream {
             };
             let (front, room) = buffer.split_at_mut(rest.len());
             let count = ready!(self.socket.poll_receive(cx, room))?;
-            // After a read that fills its room, the socket may have any amount.
+            // After a read that fills the buffer, the socket may hold any amount of further data.
             let had = if count == limit { usize::MAX } else { count };
             LARGEST_READ.set(LARGEST_READ.get().max(had));
             front.copy_from_slice(rest);
@@ -106,11 +106,11 @@ impl ByteStream {
         });
         match received {
             Poll::Ready(Err(_)) => {
-                // The output may have an alert; it is not worth waiting for.
+                // The output may contain a TLS alert, which is not worth waiting for.
                 let _ = self.poll_output(cx);
                 received
             }
-            // Without `close_notify`, an HTTP/1.1 body that ends with the connection may have been cut.
+            // Without `close_notify`, an HTTP/1.1 body that ends with the connection may be truncated.
             Poll::Ready(Ok(0)) if self.tls.as_ref().is_some_and(|tls| !tls.is_handshaking()) => {
                 let why = "the server closed the connection without ending TLS";
                 Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, why)))
@@ -119,7 +119,7 @@ impl ByteStream {
         }
     }
 
-    /// Writes the TLS records that are waiting.
+    /// Writes the pending TLS records.
     fn poll_output(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         while let Some(tls) = self.tls.as_mut().filter(|tls| !tls.output.is_empty()) {
             match ready!(Pin::new(&mut self.socket.io).poll_write(cx, &tls.output))? {
@@ -147,7 +147,7 @@ impl AsyncRead for ByteStream {
             }));
             this.unread = unread;
             match received {
-                // An error of TLS comes again with the next read, after the data that was before it.
+                // A TLS error recurs on the next read, after the data that preceded it.
                 Err(error) if out.remaining() == room => return Poll::Ready(Err(error)),
                 Ok(0) | Err(_) => break,
                 Ok(_) => {}

@@ -1,7 +1,7 @@
-//! The client side of TLS, without I/O: records from the server go in, and records for the server collect in a buffer.
+//! A sans-I/O TLS client: records from the server go in, and records for the server collect in a buffer.
 //!
-//! This drives the unbuffered connection of rustls, which decrypts records where the socket has put them. The buffered one
-//! would first copy them, 4 KiB at a time.
+//! This module drives rustls's unbuffered connection, which decrypts records in place in the socket's read buffer. The
+//! buffered connection would first copy them, 4 KiB at a time.
 
 use std::io;
 
@@ -14,22 +14,22 @@ use rustls::{
 
 use crate::plan;
 
-/// Room for the headers and tags of the records of one write. If rustls needs more, it says so.
+/// Space for the record headers and tags of one write. rustls reports the required size if it needs more.
 const OVERHEAD_BYTES: usize = 128;
 
 pub(crate) struct Tls {
     connection: UnbufferedClientConnection,
-    /// Bytes of the server that rustls needs again, such as the start of a record.
+    /// Received bytes that rustls needs again, such as the start of an incomplete record.
     pub(super) rest: Vec<u8>,
-    /// Records that were not written to the socket yet.
+    /// Records that have not been written to the socket yet.
     pub(super) output: Vec<u8>,
     /// True once the server has sent `close_notify`.
     pub(super) is_closed: bool,
-    /// After an error, rustls must get no more bytes.
+    /// After an error, rustls must not receive more bytes.
     failure: Option<rustls::Error>,
 }
 
-/// The thing to send once all records that have arrived are processed.
+/// The data to send after all received records have been processed.
 #[derive(Clone, Copy)]
 enum Then<'a> {
     Nothing,
@@ -38,7 +38,7 @@ enum Then<'a> {
 }
 
 impl Tls {
-    /// The ClientHello is in the output.
+    /// Creates a session with the ClientHello in its output buffer.
     pub(crate) fn new(settings: &plan::Tls) -> io::Result<Self> {
         let plan::Tls {
             config,
@@ -64,12 +64,12 @@ impl Tls {
         self.connection.alpn_protocol()
     }
 
-    /// Fails with the error that has ended the connection, if there was one.
+    /// Returns the error that ended the connection, if any.
     pub(crate) fn check(&self) -> io::Result<()> {
         self.failure.clone().map(invalid).map_or(Ok(()), Err)
     }
 
-    /// Passes the data of all whole records to `take`. `records` must begin with [`Self::rest`].
+    /// Passes the plaintext of all complete records to `on_data`. `records` must start with [`Self::pending`].
     pub(crate) fn receive(
         &mut self,
         records: &mut [u8],
@@ -92,14 +92,14 @@ impl Tls {
 
     fn append(&mut self, then: Then<'_>) -> io::Result<()> {
         let mut rest = std::mem::take(&mut self.rest);
-        // The rest has no whole record, so no data can come of it.
+        // The pending bytes contain no complete record, so they cannot yield data.
         let used = self.process(&mut rest, &mut |_| {}, then)?;
         rest.drain(..used);
         self.rest = rest;
         Ok(())
     }
 
-    /// Returns how many bytes of `records` are not needed again.
+    /// Returns the number of bytes consumed from `records`.
     fn process(
         &mut self,
         records: &mut [u8],
@@ -126,7 +126,7 @@ impl Tls {
         }
     }
 
-    /// Does the next thing that rustls asks for. False if it needs more bytes of the server.
+    /// Performs the next action that rustls requests. Returns false if rustls needs more bytes from the server.
     fn step(
         &mut self,
         records: &mut [u8],
@@ -167,7 +167,7 @@ impl Tls {
     }
 }
 
-/// Appends the records that `write` makes of so many bytes.
+/// Appends the records that `write` produces for `bytes` bytes of plaintext.
 fn extend(
     output: &mut Vec<u8>,
     bytes: usize,

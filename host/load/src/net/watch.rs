@@ -1,9 +1,11 @@
-//! Counts the events of a watch without parsing their objects, and finds errors, the bookmark that ends the initial list, and
-//! where they are asked for, the versions of the objects.
+//! Counts the events of a watch without parsing their objects. Also detects error events and the bookmark that ends the
+//! initial list, and optionally extracts resource versions.
 //!
-//! A JSON watch has one event per line. A protobuf watch has frames: a 4-byte big-endian length, then a `WatchEvent` whose
-//! first field is the type. A CBOR watch has one value per event. The start of an event contains its type, so only bookmarks and errors are kept (up to a limit) and
-//! searched. That way, an object that merely mentions the bookmark's annotation is not taken for the bookmark.
+//! A JSON watch has one event per line. A protobuf watch has frames: a 4-byte big-endian length, then a `WatchEvent`
+//! whose first field is the type. A CBOR watch has one value per event.
+//!
+//! The start of an event contains its type, so only bookmarks and errors are buffered (up to a limit) and searched. An
+//! object that merely mentions the bookmark's annotation is therefore not mistaken for the bookmark.
 
 use memchr::{memchr, memmem};
 
@@ -12,12 +14,12 @@ use super::cbor;
 const INITIAL_END: &str = "k8s.io/initial-events-end";
 /// The type of an event is within this many bytes of its start.
 const HEAD_BYTES: usize = 64;
-/// The version of an object is within this many bytes of the event's start: only names, and in custom resources annotations
-/// and managed fields, come before it.
+/// The resource version is within this many bytes of the event's start. Only names precede it, and in custom resources
+/// also annotations and managed fields.
 const VERSION_BYTES: usize = 16 << 10;
-/// Largest part of a bookmark or an error that is kept.
+/// Maximum number of bytes buffered for a bookmark or an error.
 const KEPT_BYTES: usize = 64 * 1024;
-/// Largest event of a CBOR watch, which has to be kept as a whole. Objects are much smaller.
+/// Maximum size of an event in a CBOR watch, which must be buffered completely. Objects are much smaller.
 const MAX_CBOR_BYTES: usize = 16 << 20;
 
 /// Scans the events of one watch.
@@ -29,7 +31,7 @@ pub(crate) struct WatchScanner {
     events: u64,
     is_initial_end: bool,
     error_status: Option<u16>,
-    /// The versions of the objects in the events; none if they are not read.
+    /// The resource versions of the events; `None` if they are not extracted.
     versions: Option<Vec<u64>>,
 }
 
@@ -50,7 +52,7 @@ enum EventType {
     Bookmark,
     Error,
     Other,
-    /// A JSON event that does not begin with its type, so it has to be parsed as a whole.
+    /// A JSON event that does not start with its type, and must be parsed completely.
     NotYet,
 }
 
@@ -77,14 +79,14 @@ impl WatchScanner {
         }
     }
 
-    /// Versions of the objects in the events since the last call of this function.
+    /// Drains the resource versions of the events received since the last call.
     pub(crate) fn take_versions(&mut self) -> impl Iterator<Item = u64> {
         self.versions
             .iter_mut()
             .flat_map(|versions| versions.drain(..))
     }
 
-    /// Number of events since the last call of this function.
+    /// Returns the number of events since the last call.
     pub(crate) fn take_events(&mut self) -> u64 {
         std::mem::take(&mut self.events)
     }
@@ -194,7 +196,7 @@ impl WatchScanner {
         }
     }
 
-    /// Keeps the start of the current event, and all of a bookmark or an error.
+    /// Buffers the start of the current event, or all of a bookmark or an error.
     fn keep(&mut self, bytes: &[u8]) {
         let always = match self.versions {
             Some(_) => VERSION_BYTES,
@@ -218,7 +220,7 @@ impl WatchScanner {
         let start = self.head.get(..HEAD_BYTES).unwrap_or(&self.head);
         let has = |words: &[u8]| memmem::find(start, words).is_some();
         match self.framing {
-            // kube-apiserver writes the type first, but members of a JSON object may have any order.
+            // kube-apiserver writes the type first, but the members of a JSON object may come in any order.
             Framing::Lines if !start.trim_ascii_start().starts_with(br#"{"type""#) => {
                 EventType::NotYet
             }
@@ -268,7 +270,7 @@ impl WatchScanner {
 }
 
 fn json_event_type(event: &[u8]) -> EventType {
-    // An event that was cut at `KEPT_BYTES` cannot be parsed, but real bookmarks and errors are shorter.
+    // An event that was truncated at `MAX_BUFFERED_BYTES` cannot be parsed, but real bookmarks and errors are shorter.
     let event: serde_json::Value = serde_json::from_slice(event).unwrap_or_default();
     match event.get("type").and_then(serde_json::Value::as_str) {
         Some("BOOKMARK") => EventType::Bookmark,
@@ -277,7 +279,7 @@ fn json_event_type(event: &[u8]) -> EventType {
     }
 }
 
-/// The version of the object in an event. Servers write compact JSON.
+/// The resource version of the object in an event. Servers write compact JSON.
 fn json_version(event: &[u8]) -> Option<u64> {
     const KEY: &[u8] = br#""resourceVersion":""#;
     let start = memmem::find(event, KEY)? + KEY.len();
@@ -294,7 +296,7 @@ fn json_status_code(event: &[u8]) -> Option<u16> {
     u16::try_from(event.pointer("/object/code")?.as_u64()?).ok()
 }
 
-/// Reads the few fields of Kubernetes' protobuf messages that matter here.
+/// Reads the few fields of Kubernetes protobuf messages that the engine needs.
 pub(super) mod protobuf {
     /// The path to the status code: `WatchEvent.object(2).raw(1)` → magic number → `Unknown.raw(2)` → `Status.code(6)`.
     pub(super) fn status_code(event: &[u8]) -> Option<u16> {
@@ -312,20 +314,20 @@ pub(super) mod protobuf {
         None
     }
 
-    /// The version of the object in an event: `WatchEvent.object(2).raw(1)` → `ObjectMeta.resourceVersion(6)`. The end of the
-    /// event may be missing.
+    /// The resource version of the object in an event: `WatchEvent.object(2).raw(1)` → `ObjectMeta.resourceVersion(6)`.
+    /// The event may be truncated.
     pub(super) fn version(event: &[u8]) -> Option<u64> {
         super::number(metadata(part(part(event, 2)?, 1)?, 6)?)
     }
 
-    /// A text in the metadata of an object or a list: `Unknown.raw(2)` → `metadata(1)` → `field`. The end of the object may be
-    /// missing.
+    /// A string field in the metadata of an object or a list: `Unknown.raw(2)` → `metadata(1)` → `field`. The object
+    /// may be truncated.
     pub(in crate::net) fn metadata(object: &[u8], field: u64) -> Option<&[u8]> {
         let unknown = object.strip_prefix(b"k8s\0")?;
         bytes_field(part(part(unknown, 2)?, 1)?, field)
     }
 
-    /// The content of a field, as far as it is there. All fields before it must be texts, bytes or messages.
+    /// The content of a field, possibly truncated. All preceding fields must be length-delimited.
     fn part(mut message: &[u8], wanted: u64) -> Option<&[u8]> {
         loop {
             let (key, rest) = varint(message)?;

@@ -13,12 +13,12 @@ impl PhaseClock {
         Self { start }
     }
 
-    /// An instant as phase time; zero if it is before the start.
+    /// Converts an instant to phase time; zero if it is before the start.
     pub(crate) fn at_ns(&self, moment: Instant) -> u64 {
         as_ns(moment.saturating_duration_since(self.start))
     }
 
-    /// Phase time as an instant.
+    /// Converts phase time to an instant.
     pub(crate) fn moment(&self, ns: u64) -> Instant {
         self.start + Duration::from_nanos(ns)
     }

@@ -1,24 +1,25 @@
-//! Decides which arrival is sent next. Arrivals that are due wait in a backlog of limited size.
+//! The [`RateLimiter`] decides which arrival is sent next. Arrivals whose scheduled time has passed wait in a bounded
+//! backlog.
 //!
-//! This is pure logic: the caller passes the time and the number of free clients. Waiting arrivals are stored as ranges of
-//! indices, so even a million of them need little memory. When the backlog is full, the newest arrivals are dropped, as in the
-//! queue of a server, so that the longest waits are still measured.
+//! The rate limiter is pure logic: the caller passes the time and the number of idle clients. The backlog is stored as
+//! index ranges, so even a million arrivals need little memory. When the backlog is full, the newest arrivals are
+//! dropped, as in a server's queue, so that the longest waits are still measured.
 
 use std::{collections::VecDeque, ops::Range};
 
 use super::schedule::{Arrivals, Replay};
 
-/// The arrivals of one shard in one phase.
+/// The rate limiter of one shard in one phase.
 #[derive(Debug)]
 pub(crate) struct Dispatch {
-    /// None in a closed loop, where a request is due whenever a client is free.
+    /// `None` in a closed loop, where a request is sent whenever a client is idle.
     arrivals: Option<Arrivals>,
-    /// Most arrivals that this shard sends.
+    /// Maximum number of arrivals that this shard sends.
     limit: u64,
     duration_ns: u64,
     tick_ns: u64,
     max_backlog: u64,
-    /// Index of the first arrival that is not due yet.
+    /// Index of the first arrival whose scheduled time has not been reached.
     next: u64,
     waiting: VecDeque<Range<u64>>,
     waiting_len: u64,
@@ -29,11 +30,11 @@ pub(crate) struct Dispatch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Arrival {
     pub(crate) intended_ns: u64,
-    /// The earliest time at which it could be sent. If it is sent later, the engine itself was late.
+    /// The earliest time at which the request could be sent. Any further delay is the engine's send lag.
     pub(crate) possible_ns: u64,
 }
 
-/// One shard's part of the limits of a phase.
+/// One shard's share of the limits of a phase.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Limits {
     pub(crate) total: u64,
@@ -65,8 +66,8 @@ impl Dispatch {
         }
     }
 
-    /// Moves arrivals that are due at `now_ns` to the backlog, or drops them if it is full. As many arrivals as there are
-    /// `free` clients need no room in the backlog.
+    /// Moves the arrivals scheduled up to `now_ns` to the backlog, or drops them if it is full. Arrivals that the
+    /// `idle_clients` can take do not count against the backlog limit.
     fn note_due(&mut self, now_ns: u64, free: u64) {
         let Some(arrivals) = &self.arrivals else {
             return;
@@ -106,17 +107,18 @@ impl Dispatch {
         }
     }
 
-    /// True if an arrival can be sent now.
+    /// Returns true if an arrival can be sent now.
     pub(crate) fn is_due(&mut self, now_ns: u64, free: u64) -> bool {
         if self.arrivals.is_none() {
             return self.next < self.limit && now_ns < self.duration_ns;
         }
         self.note_due(now_ns, free);
-        // An arrival that was due before the end of the phase may be sent shortly after it, until the phase calls `end`.
+        // An arrival scheduled before the end of the phase may be sent shortly after the end, until the phase calls
+        // `end`.
         self.waiting_len > 0
     }
 
-    /// Takes the oldest arrival that is due, for a client that has been free since `free_since_ns`. Call [`Self::is_due`]
+    /// Takes the oldest ready arrival, for a client that has been idle since `idle_since_ns`. Call [`Self::is_ready`]
     /// first.
     pub(crate) fn take(&mut self, now_ns: u64, free_since_ns: u64) -> Option<Arrival> {
         if self.arrivals.is_none() {
@@ -145,7 +147,7 @@ impl Dispatch {
         })
     }
 
-    /// Frees the times of arrivals that were already sent, if the source brought them.
+    /// Frees the replay times of arrivals that have left the backlog.
     fn forget(&mut self) {
         let oldest = self.waiting.front().map_or(self.next, |range| range.start);
         if let Some(arrivals) = &mut self.arrivals {
@@ -153,8 +155,8 @@ impl Dispatch {
         }
     }
 
-    /// When the next arrival will be released. None in a closed loop, after the last arrival, and while the source has not
-    /// given the next time.
+    /// When the next arrival will be released. Returns `None` in a closed loop, after the last arrival, and while the
+    /// source has not provided the next time.
     pub(crate) fn next_release_ns(&self) -> Option<u64> {
         if self.next >= self.limit {
             return None;
@@ -194,7 +196,7 @@ impl Dispatch {
         }
     }
 
-    /// True if the source has not given the time of the next arrival yet.
+    /// Returns true if the source has not provided the time of the next arrival yet.
     pub(crate) fn lacks_times(&self) -> bool {
         match &self.arrivals {
             Some(Arrivals::Replay(replay)) if !replay.is_ended() && self.next < self.limit => {
@@ -204,7 +206,7 @@ impl Dispatch {
         }
     }
 
-    /// Drops all arrivals that were due by `now_ns` and not sent.
+    /// Drops all unsent arrivals that were scheduled up to `now_ns`.
     pub(crate) fn drop_due(&mut self, now_ns: u64) {
         // Include the arrivals of the current tick.
         self.tick_ns = 0;
@@ -215,14 +217,14 @@ impl Dispatch {
         self.forget();
     }
 
-    /// Stops sending at `now_ns`, and drops the arrivals that were due and not sent.
+    /// Stops sending at `now_ns`, and drops the backlog.
     pub(crate) fn end(&mut self, now_ns: u64) {
         self.drop_due(now_ns);
         self.limit = self.limit.min(self.next);
     }
 
-    /// Stops sending because the source has no more requests. Waiting arrivals are not counted, as there was never a request
-    /// for them.
+    /// Stops sending because the source has no more requests. The backlog is not counted, because its arrivals never
+    /// had a request.
     pub(crate) fn end_of_requests(&mut self) {
         self.came_due -= self.waiting_len;
         self.waiting.clear();
@@ -230,7 +232,7 @@ impl Dispatch {
         self.limit = self.limit.min(self.next);
     }
 
-    /// How many arrivals were due so far, and how many of them were dropped.
+    /// The number of arrivals scheduled so far, and how many of them were dropped.
     pub(crate) fn counts(&self) -> (u64, u64) {
         (self.came_due, self.dropped)
     }

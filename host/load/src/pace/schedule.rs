@@ -1,21 +1,21 @@
-//! Computes when each arrival is intended, and how many arrivals are due at a given time.
+//! Computes the scheduled time of each arrival, and the number of arrivals scheduled up to a given time.
 
 use std::collections::VecDeque;
 
-/// A phase has no further arrivals than these, so that sums of its counters cannot overflow at any rate.
+/// Maximum number of arrivals in a phase, so that the sums of its counters cannot overflow at any rate.
 const MAX_ARRIVALS: u64 = 1 << 62;
 
-/// A shard's part of the arrivals of a phase. Arrival i belongs to client i mod clients, so that each client gets the same
-/// number of requests, whatever its shard.
+/// A shard's share of the arrivals of a phase. Arrival `i` belongs to client `i % clients`, so that each client gets
+/// the same number of requests, regardless of its shard.
 #[derive(Clone, Debug)]
 pub(crate) struct Share {
     clients: u64,
-    /// The clients of this shard, ascending.
+    /// The clients of this shard, in ascending order.
     own: Vec<u32>,
 }
 
 impl Share {
-    /// `own` are the shard's clients among those from 0 to `clients`, in ascending order; at least one.
+    /// `shard_clients` is a non-empty, ascending subset of `0..clients`.
     pub(crate) fn new(clients: u32, own: Vec<u32>) -> Self {
         Self {
             clients: u64::from(clients.max(1)),
@@ -30,7 +30,7 @@ impl Share {
         rounds * self.own.len() as u64 + of_rest as u64
     }
 
-    /// Converts the shard's own index of an arrival to the index in the phase.
+    /// Converts the shard-local index of an arrival to its phase-wide index.
     fn nth(&self, index: u64) -> u64 {
         let own = self.own.len().max(1) as u64;
         let client = self.own.get((index % own) as usize).copied();
@@ -40,7 +40,7 @@ impl Share {
     }
 }
 
-/// One shard's arrivals at a constant rate: arrival i of the phase is intended at i / rate.
+/// One shard's arrivals at a constant rate: arrival `i` of the phase is scheduled at `i / rate`.
 #[derive(Clone, Debug)]
 pub(crate) struct ConstantRate {
     ns_per_arrival: f64,
@@ -56,12 +56,12 @@ impl ConstantRate {
         }
     }
 
-    /// The intended time of an arrival; `index` is the shard's own.
+    /// The scheduled time of an arrival, by its shard-local index.
     pub(crate) fn intended_ns(&self, index: u64) -> u64 {
         self.phase_intended_ns(self.share.nth(index))
     }
 
-    /// The intended time of an arrival, by its index in the phase.
+    /// The scheduled time of an arrival, by its phase-wide index.
     fn phase_intended_ns(&self, index: u64) -> u64 {
         if index >= MAX_ARRIVALS {
             return u64::MAX;
@@ -70,9 +70,9 @@ impl ConstantRate {
         (index as f64 * self.ns_per_arrival) as u64
     }
 
-    /// How many of this shard's arrivals are intended at `now_ns` or before.
+    /// Number of this shard's arrivals that are scheduled at or before `now_ns`.
     pub(crate) fn due(&self, now_ns: u64) -> u64 {
-        // Intended times are rounded down, so all arrivals before the next nanosecond are due.
+        // Scheduled times are rounded down, so count all arrivals before the next nanosecond.
         let estimate = ((now_ns as f64 + 1.0) / self.ns_per_arrival) as u64;
         let mut count = estimate.min(MAX_ARRIVALS);
         // These loops correct only rounding errors: one or two steps, and about a thousand near `MAX_ARRIVALS`.
@@ -92,7 +92,7 @@ pub(crate) enum Arrivals {
     Replay(Replay),
 }
 
-/// Arrival times that the source provides, a few at a time.
+/// Arrival times that the source provides in batches.
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
     /// Index of the first arrival in `times_ns`.
@@ -103,7 +103,7 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
-    /// Appends arrival times. False if they do not ascend.
+    /// Appends arrival times. Returns false if they are not in ascending order.
     pub(crate) fn extend(&mut self, times_ns: &[u64]) -> bool {
         for &time in times_ns {
             if self.times_ns.back().is_some_and(|&last| time < last) {
@@ -131,7 +131,7 @@ impl Replay {
         self.stored_ns(usize::try_from(index.checked_sub(self.base)?).ok()?)
     }
 
-    /// The arrival time at this position among those that are stored.
+    /// The arrival time at `position` among the stored times.
     pub(crate) fn stored_ns(&self, position: usize) -> Option<u64> {
         self.times_ns.get(position).copied()
     }
@@ -148,7 +148,7 @@ impl Replay {
 }
 
 impl Arrivals {
-    /// Intended time of an arrival; none if it is not known yet.
+    /// The scheduled time of an arrival; `None` if it is not known yet.
     pub(crate) fn intended_ns(&self, index: u64) -> Option<u64> {
         match self {
             Self::Rate(rate) => Some(rate.intended_ns(index)),
@@ -156,7 +156,7 @@ impl Arrivals {
         }
     }
 
-    /// Number of arrivals intended at `now_ns` or before.
+    /// Number of arrivals that are scheduled at or before `now_ns`.
     pub(crate) fn due(&self, now_ns: u64) -> u64 {
         match self {
             Self::Rate(rate) => rate.due(now_ns),
@@ -164,7 +164,7 @@ impl Arrivals {
         }
     }
 
-    /// Frees the times of arrivals before `index`, which are not needed any more.
+    /// Frees the times of the arrivals before `index`.
     pub(crate) fn forget_before(&mut self, index: u64) {
         if let Self::Replay(replay) = self {
             replay.forget_before(index);

@@ -1,4 +1,4 @@
-//! A timer more precise than tokio's, which is accurate to a millisecond.
+//! A high-resolution timer. Tokio's timer is only accurate to a millisecond.
 
 use std::time::Instant;
 
@@ -32,7 +32,7 @@ impl Timer {
         }
     }
 
-    /// May return a few microseconds early: check the clock.
+    /// May return a few microseconds early, so the caller must check the clock.
     pub async fn sleep_until(&self, moment: Instant) {
         if let Some(fine) = &self.fine
             && fine.sleep_until(moment).await.is_ok()

@@ -1,11 +1,12 @@
-//! Alarms of clients, for deadlines, ends of watches and retries. Each client has one alarm.
+//! Client timers, for request deadlines, the end of a held watch and retries. Each client has one timer.
 
 use std::{collections::BTreeSet, time::Instant};
 
-/// The alarms of a phase.
+/// The client timers of a phase.
 ///
-/// Nearly all are deadlines that are never reached, so the queue is updated lazily: setting a later time leaves the client at
-/// its place in the queue, and it is moved only when the old time has come. This way, most requests cause no work on the queue.
+/// Nearly all timers are deadlines that never expire, so the queue is updated lazily: setting a later time leaves the
+/// client at its position, and the client is requeued only when the old time is reached. Most requests therefore cause
+/// no queue operation.
 #[derive(Debug)]
 pub(crate) struct Alarms {
     queue: BTreeSet<(Instant, u32)>,
@@ -15,7 +16,7 @@ pub(crate) struct Alarms {
 #[derive(Clone, Copy, Debug, Default)]
 struct Alarm {
     due: Option<Instant>,
-    /// The client's time in the queue, never later than `due`.
+    /// The client's time in the queue; never later than `expires_at`.
     queued: Option<Instant>,
 }
 
@@ -27,7 +28,7 @@ impl Alarms {
         }
     }
 
-    /// Sets or clears the alarm of a client. True if this alarm is now the first.
+    /// Sets or clears a client's timer. Returns true if this timer is now the earliest.
     pub(crate) fn set(&mut self, client: u32, due: Option<Instant>) -> bool {
         let Some(alarm) = self.clients.get_mut(client as usize) else {
             return false;
@@ -43,12 +44,12 @@ impl Alarms {
         self.queue.first() == Some(&(due, client))
     }
 
-    /// When [`Self::take_due`] should be called next.
+    /// When [`Self::pop_expired`] should be called next.
     pub(crate) fn next(&self) -> Option<Instant> {
         self.queue.first().map(|(at, _)| *at)
     }
 
-    /// Returns a client whose alarm is due, and clears the alarm.
+    /// Returns a client whose timer has expired, and clears the timer.
     pub(crate) fn take_due(&mut self, now: Instant) -> Option<u32> {
         while self.next().is_some_and(|at| at <= now) {
             let (_, client) = self.queue.pop_first()?;

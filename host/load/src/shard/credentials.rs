@@ -1,4 +1,4 @@
-//! Puts the target's credentials into the headers of requests, and updates them when they are renewed during a phase.
+//! Adds the target's credentials to the request headers, and updates them when they are renewed during a phase.
 
 use std::time::{Duration, Instant};
 
@@ -7,15 +7,15 @@ use http::HeaderMap;
 use super::{phase::Phase, templates::Templates};
 use crate::net::pool::Pool;
 
-/// How often to look for renewed credentials.
+/// How often to poll for renewed credentials.
 const PAUSE: Duration = Duration::from_secs(1);
-/// The same after a 401, because every request fails until the credentials are renewed.
+/// The poll interval after a 401. It is shorter, because every request fails until the credentials are renewed.
 const SHORT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The credentials that requests are sent with.
 pub(super) struct Credentials<'a> {
     pool: &'a Pool,
-    /// Headers of every request that are not credentials.
+    /// The headers of every request, excluding credentials.
     base: HeaderMap,
     sent: HeaderMap,
     looked: Instant,
@@ -40,8 +40,8 @@ impl<'a> Credentials<'a> {
         self.looked + if phase.is_refused { SHORT_PAUSE } else { PAUSE }
     }
 
-    /// Switches to renewed credentials if there are any. If there are none, and the server rejects the current ones, asks for
-    /// new ones.
+    /// Switches to renewed credentials, if any. Otherwise, if the server rejects the active credentials, requests a
+    /// renewal.
     pub(super) fn look(&mut self, phase: &mut Phase, now: Instant) {
         self.looked = now;
         let headers = &self.pool.target().headers;

@@ -1,20 +1,20 @@
-//! How long a phase waits for the last answers after it has sent its last request.
+//! The drain period: how long a phase waits for in-flight responses after sending its last request.
 
 use std::time::{Duration, Instant};
 
 use crate::plan::PhasePlan;
 
-/// Longest wait after the user has stopped the run.
+/// Maximum drain period after the user has interrupted the run.
 const AFTER_STOP: Duration = Duration::from_secs(3);
 
-/// The running wait for the last answers of a phase.
+/// The drain period of a phase.
 #[derive(Debug)]
 pub(super) struct Draining {
-    /// None = wait for each answer until its request's deadline.
+    /// With `None`, each request has until its deadline.
     longest: Option<Duration>,
-    /// Planned end of a phase that has a duration and no total. The wait lasts at least until then.
+    /// Planned end of a phase that has a duration and no total. The drain period lasts at least until then.
     planned_end: Option<Instant>,
-    /// When requests without an answer are given up.
+    /// When the remaining in-flight requests are abandoned.
     end: Option<Instant>,
 }
 
@@ -28,23 +28,23 @@ impl Draining {
         }
     }
 
-    /// Starts the wait after the last request was sent as planned.
+    /// Starts the drain period after the last request was sent as planned.
     pub(super) fn begin(&mut self, now: Instant) {
         let from = self.planned_end.map_or(now, |end| end.max(now));
         self.end_after(from, self.longest);
     }
 
-    /// Starts the wait after the phase was ended early: the rest of its duration is skipped.
+    /// Starts the drain period after the phase ended early. The rest of the phase's duration is skipped.
     pub(super) fn cut_short(&mut self, now: Instant) {
         self.end_after(now, self.longest);
     }
 
-    /// Shortens the wait after the user has stopped the run.
+    /// Shortens the drain period after the user has interrupted the run.
     pub(super) fn hurry(&mut self, now: Instant) {
         self.end_after(now, Some(AFTER_STOP));
     }
 
-    /// The earliest end so far is kept.
+    /// Sets the end of the drain period, unless an earlier end is already set.
     fn end_after(&mut self, from: Instant, longest: Option<Duration>) {
         let end = longest.and_then(|longest| from.checked_add(longest));
         self.end = self.end.into_iter().chain(end).min();

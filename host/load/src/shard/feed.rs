@@ -1,7 +1,7 @@
-//! Fetches requests from a source before they are needed.
+//! Prefetches requests from a source.
 //!
-//! A source may be a third-party plugin, so everything that it returns is checked before use, and a panic in it ends the phase
-//! instead of the process.
+//! A source may be a third-party plugin, so everything that it returns is validated before use, and a panic in the
+//! source ends the phase instead of the process.
 
 use std::{
     collections::VecDeque,
@@ -16,32 +16,33 @@ use crate::net::prepared::Overrides;
 use crate::pace::{clock::as_ns, schedule::Replay};
 use crate::request::{Outcomes, Source, SourceError, parse_path};
 
-/// Requests to ask for in the first call. Later calls ask for more or fewer, so that each takes about `CALL_BUDGET`.
+/// Batch size of the first call. The size then adapts, so that each call takes about `CALL_BUDGET`.
 const FIRST_LIMIT: u32 = 64;
 const MIN_LIMIT: u32 = 8;
 const MAX_LIMIT: u32 = 256;
-/// Requests to ask for at once if the source reacts to outcomes: with fewer requests prefetched, it decides by newer outcomes.
+/// Batch size for a source that reacts to outcomes. With fewer prefetched requests, the source acts on more recent
+/// outcomes.
 const REACTIVE_LIMIT: u32 = 16;
 /// One request is prefetched for each client, or for each arrival of a burst, up to this many.
 pub(super) const MAX_PREFETCH: usize = 512;
-/// The requests of a burst are fetched no earlier than this before the burst.
+/// The requests of a burst are fetched at most this long before the burst.
 const LONGEST_LEAD: Duration = Duration::from_millis(200);
-/// Largest total size of prefetched paths and bodies, so fewer requests are prefetched if their bodies are large.
+/// Maximum total size of prefetched paths and bodies. Fewer requests are prefetched if their bodies are large.
 const MAX_READY_BYTES: usize = 16 << 20;
-/// Longest time that one call of the source should block the thread.
+/// Target for the maximum time that one call to the source blocks the thread.
 const CALL_BUDGET: Duration = Duration::from_micros(200);
-/// Most outcomes, and bytes captured for them, that are collected before they are passed to the source.
+/// Maximum number of outcomes, and of their captured bytes, that are buffered before they are passed to the source.
 const MAX_OUTCOMES: u32 = 256;
 const MAX_CAPTURED_BYTES: usize = 1 << 20;
 
-/// A request from the source that was not sent yet.
+/// A request from the source that has not been sent yet.
 #[derive(Clone, Debug)]
 pub(crate) struct FetchedRequest {
     pub(crate) template: u32,
     pub(crate) overrides: Overrides,
     /// The request's own deadline; used if it is shorter than the deadline of the phase.
     pub(crate) deadline: Option<Duration>,
-    /// How long a watch is held open; none = as long as its template says.
+    /// How long a watch is held open; `None` uses the template's duration.
     pub(crate) hold: Option<Duration>,
     pub(crate) tag: u64,
 }
@@ -63,7 +64,7 @@ impl FetchedRequest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum State {
     Open,
-    /// The source had no requests. It is asked again after the next outcome, or after a millisecond.
+    /// The source had no requests. It is polled again after the next outcome, or after a millisecond.
     Dry,
     Done,
 }
@@ -84,12 +85,13 @@ pub(crate) struct Feed {
     outcomes: Outcomes,
     /// How long the last refill took.
     last_call: Duration,
-    /// The error of a source that failed while requests were prefetched. It is reported after these requests were sent.
+    /// The error of a source that failed while prefetched requests remained. It is reported after those requests have
+    /// been sent.
     failed: Option<SourceError>,
 }
 
 impl Feed {
-    /// `total` is the most requests that this shard will send.
+    /// `total` is the maximum number of requests that this shard will send.
     pub(crate) fn new(source: Box<dyn Source>, path_prefix: &str, total: u64) -> Self {
         let wants_outcomes = source.wants_outcomes();
         Self {
@@ -142,9 +144,9 @@ impl Feed {
         self.ready.len()
     }
 
-    /// True if more requests should be fetched soon: fewer are ready than half of a call brings, or fewer than `low_water`
-    /// (ignored for a source that reacts to outcomes). After a failure, true only when no request is left, as the next refill
-    /// reports the error.
+    /// Returns true if more requests should be fetched soon: fewer than half a batch are ready, or fewer than
+    /// `low_water` (which is ignored for a source that reacts to outcomes). After a failure, returns true only when no
+    /// request is left, because the next refill reports the error.
     pub(crate) fn is_below(&self, low_water: usize) -> bool {
         if self.failed.is_some() {
             return self.ready.is_empty();
@@ -169,8 +171,9 @@ impl Feed {
         self.last_call
     }
 
-    /// When to fetch the request for the first arrival that has none. A source that reacts to outcomes is asked as late as
-    /// possible, but early enough for the longest burst: twice the time of the calls that it would take.
+    /// When to fetch the request for the first arrival that has none. A source that reacts to outcomes is called as
+    /// late as possible, but early enough for the largest burst: twice the time that the calls for such a burst would
+    /// take.
     pub(crate) fn fetch_by_ns(&self, replay: &Replay) -> Option<u64> {
         if !self.wants_outcomes || !self.has_room(MAX_PREFETCH) {
             return None;
@@ -180,7 +183,7 @@ impl Feed {
         Some(due_ns.saturating_sub(as_ns(lead.min(LONGEST_LEAD))))
     }
 
-    /// Fetches the requests of a burst at the very beginning of the phase. Returns the arrival times that it asked for.
+    /// Fetches the requests of a burst at the very start of the phase. Returns the arrival times fetched so far.
     pub(crate) fn fetch_first_burst(&mut self) -> Result<Replay, SourceError> {
         let mut replay = Replay::default();
         while self.wants_outcomes
@@ -192,7 +195,7 @@ impl Feed {
         Ok(replay)
     }
 
-    /// True if the source had no requests when it was last asked, but may have more later.
+    /// Returns true if the source had no requests in the last call, but may have more later.
     pub(crate) fn is_dry(&self) -> bool {
         self.state == State::Dry && self.remaining > 0
     }
@@ -209,7 +212,7 @@ impl Feed {
         self.ready.push_front(request);
     }
 
-    /// Collects the outcome of a request, for the next refill to pass on to the source.
+    /// Buffers the outcome of a request. The next refill passes it to the source.
     pub(crate) fn note(&mut self, outcome: &Outcome, captured: impl FnOnce(&mut Vec<u8>) -> usize) {
         let outcomes = &mut self.outcomes;
         outcomes.count += 1;
@@ -232,7 +235,7 @@ impl Feed {
         self.outcomes.count >= MAX_OUTCOMES || self.outcomes.arena.len() >= MAX_CAPTURED_BYTES
     }
 
-    /// Passes the collected outcomes to the source.
+    /// Passes the buffered outcomes to the source.
     pub(crate) fn send_outcomes(&mut self) -> Result<(), SourceError> {
         if self.outcomes.count == 0 {
             return Ok(());
@@ -249,7 +252,7 @@ impl Feed {
         }
     }
 
-    /// Asks the source once for more requests. If the source fails, the error is returned only when no request is left.
+    /// Fetches one batch from the source. If the source fails, the error is returned only when no request is left.
     pub(crate) fn refill(&mut self) -> Result<(), SourceError> {
         let started = Instant::now();
         if self.failed.is_none()
@@ -319,7 +322,7 @@ impl Feed {
         Ok(())
     }
 
-    /// Asks for fewer requests at a time after a slow call, and for more after a fast one.
+    /// Shrinks the batch size after a slow call, and grows it after a fast call.
     fn adapt(&mut self, took: Duration, count: u32) {
         if self.wants_outcomes {
             return;
@@ -331,13 +334,14 @@ impl Feed {
         }
     }
 
-    /// True if a ready request has no arrival time. Of a source that reacts to outcomes, one more time is needed to see a burst come.
+    /// Returns true if a ready request has no arrival time. A source that reacts to outcomes must provide one extra
+    /// time, so that an upcoming burst can be detected.
     pub(crate) fn needs_times(&self, replay: &Replay) -> bool {
         let looks_ahead = self.wants_outcomes && self.can_give();
         replay.len() < (self.ready.len() + usize::from(looks_ahead)).max(1)
     }
 
-    /// Adds the source's next arrival times to `replay`. False if it has none now.
+    /// Appends the source's next arrival times to `replay`. Returns false if the source currently has none.
     pub(crate) fn schedule(&mut self, replay: &mut Replay) -> Result<bool, SourceError> {
         let times = guarded(|| self.source.schedule(MAX_LIMIT))?;
         let message = if times.len() > MAX_LIMIT as usize {
@@ -360,7 +364,7 @@ pub(crate) struct Outcome {
     pub(crate) tag: u64,
     pub(crate) template: u32,
     pub(crate) status: u32,
-    /// Class of the failure; empty for a success.
+    /// The error class; empty for a success.
     pub(crate) failure: &'static str,
     pub(crate) service_ns: u64,
     pub(crate) size: u64,

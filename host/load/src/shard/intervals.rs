@@ -1,4 +1,5 @@
-//! Splits the measurements of a phase into intervals. At the end of each, the recorder is replaced by an empty one.
+//! Splits the measurements of a phase into intervals. At the end of each interval, the recorder is swapped for an empty
+//! recorder.
 
 use std::sync::mpsc;
 
@@ -13,14 +14,14 @@ pub(crate) struct Piece {
     pub(crate) index: u32,
     pub(crate) recorder: Box<Recorder>,
     pub(crate) in_flight: u64,
-    /// Counted from the start of the phase.
+    /// Relative to the start of the phase.
     pub(crate) end_ns: u64,
 }
 
 pub(super) struct Intervals {
     index: u32,
     recycled: mpsc::Receiver<Box<Recorder>>,
-    /// Ever-growing counters, as they were at the end of the last interval.
+    /// The cumulative counters at the end of the previous interval.
     before: ShardCounters,
     kept: KeptExchanges,
 }

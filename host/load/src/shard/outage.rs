@@ -1,4 +1,4 @@
-//! Measures for how long all shards of a phase have been without a connection to the server.
+//! Detects an outage: a period in which no shard of a phase has a connection to the server.
 
 use std::{
     sync::{
@@ -10,12 +10,12 @@ use std::{
 
 use crate::pace::clock::as_ns;
 
-/// Ends a load without a duration when its server is gone. Otherwise it would go on for days with nothing but failed dials. The
-/// load goes on as long as one shard has a connection.
+/// Ends a phase without a duration when the server is unreachable; such a phase would otherwise continue for days with
+/// only failed dials. The phase continues as long as any shard has a connection.
 #[derive(Clone, Debug)]
 pub(crate) struct Outage {
     begin: Instant,
-    /// When a shard last had a connection, counted from `begin`.
+    /// When any shard last had a connection, relative to `start`.
     connected_ns: Arc<AtomicU64>,
     pub(super) longest: Duration,
 }
@@ -29,7 +29,8 @@ impl Outage {
         }
     }
 
-    /// Reports if a shard is connected now. True if no shard has had a connection for too long.
+    /// Reports whether the calling shard is connected. Returns true if no shard has had a connection for
+    /// `max_duration`.
     pub(crate) fn is_too_long(&self, now: Instant, is_connected: bool) -> bool {
         let now_ns = as_ns(now.saturating_duration_since(self.begin));
         if is_connected {

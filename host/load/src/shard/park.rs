@@ -1,12 +1,13 @@
-//! Saves CPU time with short sleeps before the thread waits for events.
+//! Read coalescing: saves CPU time with a short sleep before the thread parks to wait for events.
 //!
-//! The more responses one read brings, the less CPU time each request costs. So if many streams are in flight on a connection,
-//! the thread first sleeps a little, to let responses pile up. If the next arrival is near, the thread sleeps until then, and
-//! reads the responses afterwards.
+//! The more responses one read returns, the less CPU time each request costs. So if many streams are in flight on a
+//! connection, the thread first sleeps briefly to let responses accumulate. If the next arrival is close, the thread
+//! sleeps until then, and reads the responses afterwards.
 //!
-//! The kernel reports only when the last bytes of a read were received. So the first of several responses in a read seems to
-//! have taken longer, at most by the length of the sleep. Therefore the sleep is short compared to the time that fast responses
-//! take. An answer that is alone on its connection has an exact time, so [`trickle`] may sleep longer.
+//! The kernel reports only when the last bytes of a read were received. The latency of the first of several responses
+//! in a read is therefore overstated, by at most the length of the sleep, so the sleep is kept short relative to the
+//! latency of fast responses. A response that is alone on its connection has an exact timestamp, so [`slow_responses`]
+//! may sleep longer.
 
 mod trickle;
 
@@ -19,23 +20,23 @@ use std::{
 use self::trickle::Trickle;
 use crate::net::stream::take_largest_read;
 
-/// Average number of streams in flight per connection from which on responses are left to pile up.
+/// Minimum average number of in-flight streams per connection for coalescing.
 const MANY: u32 = 4;
-/// If the next arrival is nearer than this, sleep until then.
+/// If the next arrival is within this time, sleep until the arrival.
 const NEAR: Duration = Duration::from_micros(150);
 /// Sleeping for a shorter time costs more CPU time than it saves.
 const SHORTEST: Duration = Duration::from_micros(10);
-/// The sleep takes at most this fraction (an eighth) of the time of fast responses.
+/// The sleep is at most the latency of fast responses divided by this number.
 const PART_OF_FAST: u32 = 8;
 
 /// The requests that the clients of a thread are handling.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Traffic {
-    /// Number of clients that are waiting for an answer.
+    /// Number of clients that are waiting for a response.
     pub(crate) in_flight: u32,
-    /// Number of connections on which a client is waiting for an answer.
+    /// Number of connections with a request in flight.
     pub(crate) connections_in_use: u32,
-    /// True if each request is alone on its connection, and needs no reaction before its answer has ended.
+    /// True if each request is alone on its connection, and needs no action before its response is complete.
     pub(crate) can_wait: bool,
 }
 
@@ -44,7 +45,7 @@ pub(crate) struct Traffic {
 struct Park {
     traffic: Traffic,
     connections: u32,
-    /// Time of fast responses: one response in seventeen is faster. Zero until there was a response.
+    /// The latency of fast responses: one response in seventeen is faster. Zero before the first response.
     fast_ns: u64,
     pile_up: Duration,
     next_due: Option<Instant>,
@@ -110,9 +111,9 @@ pub(crate) fn note_answer(service_ns: u64) {
     });
 }
 
-/// Updates the estimated time of fast responses. A faster response lowers it by 1/16, a slower one raises it by 1/256, so it
-/// settles where one response in seventeen is faster. The first response may have been slow by chance, so a much faster one
-/// lowers the estimate at once.
+/// Updates the estimated latency of fast responses. A faster response lowers the estimate by 1/16 and a slower response
+/// raises it by 1/256, so it converges where one response in seventeen is faster. The first response may be a slow
+/// outlier, so a much faster response lowers the estimate immediately.
 fn fast(fast_ns: u64, service_ns: u64) -> u64 {
     if fast_ns == 0 {
         service_ns
@@ -123,7 +124,7 @@ fn fast(fast_ns: u64, service_ns: u64) -> u64 {
     }
 }
 
-/// Sets when the next arrival is due.
+/// Sets the time of the next arrival.
 pub(crate) fn set_next_due(moment: Option<Instant>) {
     PARK.with_borrow_mut(|park| park.next_due = moment);
 }
@@ -138,7 +139,7 @@ pub(crate) fn before_park() {
 /// How many streams are in flight per connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Crowd {
-    /// At most one, so each read brings one response, and its receive time is exact.
+    /// At most one, so each read returns one response, whose receive timestamp is exact.
     One,
     Few,
     Many,
@@ -156,7 +157,7 @@ impl Crowd {
     }
 }
 
-/// How long to sleep; `until_due` is the time until the next arrival.
+/// How long to sleep; `until_arrival` is the time until the next arrival.
 fn pause(crowd: Crowd, pile_up: Duration, until_due: Option<Duration>) -> Option<Duration> {
     let longest = match crowd {
         Crowd::One => NEAR,

@@ -1,10 +1,11 @@
 //! The clients of a shard in one phase: small state machines, driven by the events of their connections.
 //!
-//! When an answer arrives, it is recorded, the next arrival is taken and its request is sent, all in one call, from
-//! [`Phase::completed`] to [`Phase::send_on_stream`]. Nothing here waits; that is done by the tasks in [`super::run`].
+//! When a response arrives, it is recorded, the next arrival is claimed and its request is sent, all in one call chain
+//! from [`Phase::on_completion`] to [`Phase::send_on_stream`]. Nothing in this module waits; the tasks in
+//! [`super::run`] do that.
 //!
 //! ```text
-//! claim → start → send → send_on_stream → (server) → completed → finish → send_next → claim
+//! claim → start → send → send_on_stream → (server) → on_completion → finish → send_next → claim
 //!                  ▲                                     │
 //!                  └───── resend, next page, retry ──────┘
 //! ```
@@ -58,10 +59,10 @@ use crate::{
     request::{ExchangeKind, SourceError},
 };
 
-/// How often a request may be sent again after the server reported that it had not processed it.
+/// Maximum number of resends of a request that the server reported as unprocessed.
 const MAX_RESENDS: u32 = 16;
 
-/// What a phase sends, and when.
+/// The requests that a phase sends, and their schedule.
 pub(super) struct Work {
     pub(super) feed: Feed,
     pub(super) templates: Templates,
@@ -77,12 +78,12 @@ pub(super) struct Progress {
     pub(super) thread: ThreadTime,
 }
 
-/// Wakes the tasks of [`super::run`] before their time is up.
+/// Wakes the tasks of [`super::run`] early.
 #[derive(Debug, Default)]
 pub(super) struct Signals {
     /// There is an arrival to release, or there are requests to fetch.
     pub(super) pacer: Notify,
-    /// The phase is over, or a new alarm is earlier than all others.
+    /// The phase is over, or a new client timer is earlier than all others.
     pub(super) runner: Notify,
 }
 
@@ -100,7 +101,7 @@ pub(super) struct Phase {
     pub(super) recorder: Box<Recorder>,
     pub(super) totals: Totals,
     lifecycle: Lifecycle,
-    /// True if the server has answered 401 since the credentials were last renewed or checked.
+    /// True if the server has responded with 401 since the credentials were last renewed or polled.
     pub(super) is_refused: bool,
 }
 
@@ -117,7 +118,7 @@ impl Clients for RefCell<Phase> {
     }
 }
 
-/// Calls a method of the phase. A panic ends the phase; otherwise it would wait forever for the client that caused the panic.
+/// Runs `action` on the phase. A panic ends the phase, which would otherwise wait forever for the client that panicked.
 pub(super) fn call<T: Default>(phase: &RefCell<Phase>, work: impl FnOnce(&mut Phase) -> T) -> T {
     catch_unwind(AssertUnwindSafe(|| work(&mut phase.borrow_mut()))).unwrap_or_else(|_| {
         let mut phase = phase.borrow_mut();
@@ -148,7 +149,7 @@ impl Phase {
             feed: work.feed,
             templates: work.templates,
             pacer: PacerState::new(start),
-            // One alarm for each client, and one for the end of the wait for the last answers.
+            // One timer for each client, and one for the end of the drain period.
             alarms: Alarms::new(clients.len() + 1),
             clients,
             signals: Rc::default(),
@@ -164,7 +165,7 @@ impl Phase {
         self.lifecycle.closed.is_some()
     }
 
-    /// True if no more requests will be sent, and all have ended.
+    /// True if no more requests will be sent, and all requests have finished.
     pub(super) fn is_done(&self) -> bool {
         self.lifecycle.has_panicked || (self.is_over() && self.clients.busy() == 0)
     }
@@ -195,8 +196,8 @@ impl Phase {
         self.lifecycle.failure.take()
     }
 
-    /// Gives a request to a free client. Delays until now are the send lag, which excludes any wait for a stream or a
-    /// connection.
+    /// Assigns a request to an idle client. The delay up to this point is the send lag, which excludes any wait for a
+    /// stream or a connection.
     fn start(&mut self, me: u32, claimed: Claimed) {
         let Claimed {
             fetched,
@@ -204,7 +205,7 @@ impl Phase {
             at,
         } = claimed;
         self.record_start(&arrival, at);
-        // Always found, because batches were checked for invalid indices of templates.
+        // Always found, because the template indices of batches are validated.
         if let Some((template, series)) = self.templates.get(fetched.template) {
             let (template, deadline) = (Rc::clone(template), self.settings.deadline);
             let request = Request::new(fetched, template, series, deadline, arrival.intended_ns);
@@ -232,7 +233,7 @@ impl Phase {
         self.start_deadline(me, now);
     }
 
-    /// Sends a client's request on a connection that has a free stream.
+    /// Sends a client's request on a connection that has an available stream.
     fn send_on_stream(&mut self, me: u32, now: Instant) {
         let Some(client) = self.clients.get_mut(me) else {
             return;
@@ -257,7 +258,8 @@ impl Phase {
         self.start_deadline(me, now);
     }
 
-    /// Records an answer, or sends the request again if the server did not process it or asked for a retry.
+    /// Handles a completed exchange. Resends the request if the server did not process it or requested a retry;
+    /// otherwise records it.
     fn completed(&mut self, answer: Completion) {
         let me = answer.client;
         let Some(client) = self.clients.get_mut(me) else {
@@ -267,7 +269,7 @@ impl Phase {
             return;
         };
         if matches!(answer.end, End::Lost(_)) {
-            // A queued request fails like this after an outage, which is no wait for a stream.
+            // A queued request fails this way after an outage, which does not count as a stream wait.
             request.stream_wait_since = None;
         }
         if answer.status == 401 && !mem::replace(&mut self.is_refused, true) {
@@ -319,7 +321,7 @@ impl Phase {
         request.end_stream_wait(answer.ended);
         let ended_ns = self.clock.at_ns(answer.ended);
         let free_since_ns = match request.template.kind {
-            // The measured times of a watch end with its headers, but its client has been busy until now.
+            // The latency of a watch ends with its headers, but its client has been busy until now.
             ExchangeKind::Watch { .. } => self.clock.at_ns(Instant::now()),
             ExchangeKind::Request | ExchangeKind::Pages | ExchangeKind::WatchList => ended_ns,
         };
@@ -329,13 +331,13 @@ impl Phase {
         self.totals.count_finished(ended_ns);
         self.record(&request, &answer, ended_ns);
         let begins_again = match answer.end {
-            // A version that the server has forgotten would fail again and again.
+            // A watch from an expired resource version would fail repeatedly.
             End::ErrorEvent(_) => false,
             // There was no connection; the next attempt waits for the next dial.
             End::Lost(_) if request.sent.is_none() => true,
             _ => was_held,
         };
-        // Generators with arrival times of their own plan their watches themselves.
+        // Generators that provide their own arrival times also schedule their own watches.
         if begins_again
             && request.is_of_whole_load()
             && !self.is_over()
@@ -346,10 +348,10 @@ impl Phase {
         self.send_next(me);
     }
 
-    /// Sends the next request that is due, or makes the client idle.
+    /// Sends the next ready request, or makes the client idle.
     fn send_next(&mut self, me: u32) {
-        // This client sends the request at once, but the lag counts from when the client that has been free for the longest time
-        // could have sent it.
+        // This client sends the request immediately, but the send lag counts from when the longest-idle client could
+        // have sent it.
         let longest_free = self.clients.peek_idle().unwrap_or(me);
         if let Some(claimed) = self.claim(longest_free) {
             self.start(me, claimed);

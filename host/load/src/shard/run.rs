@@ -1,4 +1,4 @@
-//! The thread of a shard, and how it runs one phase from opening the source to the report.
+//! The thread of a shard, which runs each phase from opening the source to sending the report.
 
 use std::{
     cell::RefCell,
@@ -52,7 +52,7 @@ pub(crate) enum Command {
     Run(Box<Assignment>),
 }
 
-/// The connections that a shard has opened.
+/// Statistics of the connection pool that a shard has opened.
 pub(crate) struct Connected {
     pub(crate) connect_times: Vec<Duration>,
     pub(crate) max_streams: Option<u32>,
@@ -68,9 +68,9 @@ pub(crate) struct Assignment {
     pub(crate) clients: Vec<u32>,
     /// Stops the phase at the user's request.
     pub(crate) stop: watch::Receiver<StopState>,
-    /// Ends the phase on all shards when it fails on one.
+    /// Stops the phase on all shards when it fails on any shard.
     pub(crate) all_shards: Stop,
-    /// Ends the phase when the server has been unreachable for too long; none = never.
+    /// Ends the phase when the server has been unreachable for too long; `None` means never.
     pub(crate) outage: Option<Outage>,
     /// Receives the common start time of all shards. The sender is dropped if a shard cannot start.
     pub(crate) go: oneshot::Receiver<Instant>,
@@ -79,7 +79,7 @@ pub(crate) struct Assignment {
 
 /// Messages from a shard to the engine during a phase.
 pub(crate) enum ShardMessage {
-    /// The source is open and the clients are connected, or one of these failed.
+    /// The source is open and the clients are connected, or one of these steps failed.
     Ready {
         result: Result<Vec<Arc<str>>, SourceError>,
         shard: u32,
@@ -96,7 +96,7 @@ pub(crate) enum ShardMessage {
         piece: Piece,
         report: Box<ShardReport>,
         ended: Ended,
-        /// How long the shard sent requests, without the wait for the last answers.
+        /// How long the shard sent requests, excluding the drain period.
         length_ns: u64,
         /// True if the source provided the arrival times.
         is_replay: bool,
@@ -145,7 +145,7 @@ async fn obey(mut commands: mpsc::UnboundedReceiver<Command>) {
                     connect_times,
                     max_streams: pool.insert(opened).max_streams(),
                 });
-                // Sending fails if the engine has given up because another shard failed to connect.
+                // Sending fails if the engine has already returned because another shard failed to connect.
                 let _ = reply.send(result);
             }
             Command::Run(assignment) => {
@@ -175,7 +175,7 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         shard,
         recycle,
     };
-    // Sending fails if the engine has given up this phase.
+    // Sending fails if the engine has abandoned this phase.
     let is_heard = assignment.messages.send(ready).is_ok();
     let Some((mut work, connections)) = prepared.filter(|_| is_heard) else {
         return;
@@ -229,7 +229,7 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
         sending_cpu: (sending.thread - thread_before).cpu,
         sending_without_core: (sending.thread - thread_before).without_core,
         longest_wait: Duration::from_nanos(phase.totals.longest_wait_ns),
-        // Left empty: `Merge` adds it up from the intervals.
+        // Left empty: `Merger` sums it from the intervals.
         send_lag: TimeHistogram::default(),
         streams: phase.totals.streams.take_usage(),
     });
@@ -243,7 +243,7 @@ async fn phase(mut assignment: Assignment, pool: &Pool) {
     });
 }
 
-/// Runs the phase until all its requests have ended. Returns how it ended, unless its source failed.
+/// Runs the phase until all its requests have finished. Returns the end reason; the caller checks for a source failure.
 async fn drive(
     assignment: &Assignment,
     phase: &Rc<RefCell<Phase>>,
@@ -268,7 +268,7 @@ async fn drive(
     let mut end = plan.duration.map(|duration| start + duration + grace);
     let mut stop = Some(assignment.stop.clone());
     let mut ended = Ended::Completed;
-    // Begin now: opening the sources may already have taken longer than the longest outage allowed.
+    // Reset the outage timer: opening the sources may already have taken longer than the maximum outage.
     if let Some(outage) = &assignment.outage {
         outage.is_too_long(start, true);
     }
@@ -323,10 +323,10 @@ async fn drive(
     ended
 }
 
-/// Wakes the phase whenever an arrival is due, or more requests should be fetched.
+/// Drives the rate limiter: wakes the phase whenever an arrival is released, or more requests should be fetched.
 async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
     let timer = Timer::new();
-    // The sends that the connections have had their turn to write.
+    // The number of sends that the connections have had the opportunity to write.
     let mut written = 0;
     while !phase.borrow().is_over() {
         let next = call(&phase, Phase::release_and_refill);
@@ -340,7 +340,7 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
                 call(&phase, Phase::release_after_doze);
             }
             written = phase.borrow().totals.sends;
-            // The connections write their requests, and read the answers that have come.
+            // Let the connections write their requests and read the responses that have arrived.
             yield_now().await;
             continue;
         }
@@ -353,15 +353,15 @@ async fn pacer(phase: Rc<RefCell<Phase>>, signals: Rc<Signals>) {
     }
 }
 
-/// The progress when the shard had sent its requests, and how long that took, in nanoseconds. One last answer may take another
-/// minute, which must not distort the rate or the CPU share.
+/// The progress at the end of the shard's sending period, and the length of that period in nanoseconds. A last response
+/// may take another minute, which must not distort the rate or the CPU usage.
 fn sending(phase: &Phase, plan: &PhasePlan, end: Progress) -> (Progress, u64) {
     let closed = phase.progress_at_close().unwrap_or(end);
     let closed_ns = closed.at_ns.min(plan.duration.map_or(u64::MAX, as_ns));
     let is_replay = phase.feed.owns_arrivals();
     match plan.pace {
         Pace::Open { .. } if !is_replay => (closed, closed_ns),
-        // A burst: most answers came after the last request had been sent.
+        // A burst: most responses arrived after the last request had been sent.
         _ if closed.answered < end.answered - closed.answered => (end, phase.totals.last_answer_ns),
         _ if is_replay => (closed, closed_ns),
         // In a closed loop, assume that the requests still in flight took as long as the others on average.
@@ -372,10 +372,10 @@ fn sending(phase: &Phase, plan: &PhasePlan, end: Progress) -> (Progress, u64) {
     }
 }
 
-/// Requests that were due just before the end of a phase may be sent up to this much later: the delay is this machine's fault,
-/// not the server's.
+/// Requests scheduled just before the end of a phase may be sent up to this much later, because such a delay is caused
+/// by the load generator and not by the server.
 const END_GRACE: Duration = Duration::from_millis(20);
-/// Cutting shorter intervals would itself take a noticeable part of the time that they measure.
+/// With shorter intervals, rotating the recorder would itself take a noticeable part of each interval.
 const SHORTEST_INTERVAL: Duration = Duration::from_millis(10);
 
 async fn sleep_until(moment: Option<Instant>) {
@@ -385,12 +385,12 @@ async fn sleep_until(moment: Option<Instant>) {
     }
 }
 
-/// Waits until the user stops the phase, or stops it more urgently. None if no stop can follow any more.
+/// Waits until the user stops the phase, or escalates the stop. Returns `None` if no further stop can arrive.
 async fn stopped(stop: &mut Option<watch::Receiver<StopState>>) -> Option<StopState> {
     let Some(receiver) = stop else {
         return std::future::pending().await;
     };
-    // A stop that came before the phase counts as well.
+    // A stop that was requested before the phase also counts.
     if *receiver.borrow() != StopState::Running && receiver.has_changed().unwrap_or(false) {
         return Some(*receiver.borrow_and_update());
     }

@@ -1,4 +1,4 @@
-//! The templates of a source. They are checked once, and get new headers whenever the credentials change.
+//! The request templates of a source. They are validated once, and get new headers whenever the credentials change.
 
 use std::{
     cell::{Cell, RefCell},
@@ -31,11 +31,11 @@ pub(crate) struct Templates {
     shapes: Vec<Shape>,
     path_prefix_bytes: usize,
     prepared: Vec<Rc<Prepared>>,
-    /// What writes and watches have noted since the last interval.
+    /// The resource versions that writes and watches have recorded since the last interval.
     noted: Rc<RefCell<Versions>>,
 }
 
-/// A checked template, without the headers that may change.
+/// A validated template, without the headers that may change.
 struct Shape {
     template: Template,
     series: usize,
@@ -44,7 +44,7 @@ struct Shape {
     versions: Option<VersionLog>,
 }
 
-/// Headers that belong to the connection, so templates must not set them.
+/// Connection-specific headers, which templates must not set.
 const REFUSED_HEADERS: [HeaderName; 7] = [
     header::CONNECTION,
     header::CONTENT_LENGTH,
@@ -56,7 +56,7 @@ const REFUSED_HEADERS: [HeaderName; 7] = [
 ];
 
 impl Templates {
-    /// Checks the templates, and assigns an index to each distinct name of a series.
+    /// Validates the templates, and assigns an index to each distinct series name.
     pub(crate) fn new(templates: &[Template], path_prefix: &str) -> Result<Self, SourceError> {
         if templates.is_empty() {
             return Err(malformed("the source has no templates".to_owned()));
@@ -93,8 +93,8 @@ impl Templates {
         })
     }
 
-    /// Adds the headers to the templates. A template's own headers replace those of `base`; the target's headers (credentials)
-    /// replace both, but for the user to impersonate.
+    /// Adds the headers to the templates. A template's own headers override `base`. The target's headers (credentials)
+    /// override both, except for the impersonation headers of a template that impersonates a user.
     pub(crate) fn prepare(&mut self, origin: &Origin, base: &HeaderMap, target: &HeaderMap) {
         let prepare = |shape: &Shape| {
             let template = &shape.template;
@@ -102,7 +102,8 @@ impl Templates {
             let mut headers = base.clone();
             for from in [&template.headers, target] {
                 for name in from.keys() {
-                    // As with `kubectl --as` and `--as-group`, a load's user and groups go before those of the kubeconfig.
+                    // As with `kubectl --as` and `--as-group`, a load's user and groups take precedence over the
+                    // kubeconfig.
                     let is_of_user = has_user && name.as_str().starts_with("impersonate-");
                     if is_of_user && headers.contains_key(name) {
                         continue;
@@ -142,7 +143,8 @@ impl Templates {
         Some((self.prepared.get(template as usize)?, series))
     }
 
-    /// Adds what watches have received since the last interval, including those that are still open.
+    /// Moves the watch events and resource versions since the last interval to `recorder`, including those of watches
+    /// that are still open.
     pub(crate) fn record_watches(&self, recorder: &mut Recorder) {
         mem::swap(&mut recorder.versions, &mut *self.noted.borrow_mut());
         for shape in &self.shapes {
@@ -160,7 +162,7 @@ fn malformed(message: String) -> SourceError {
     }
 }
 
-/// Rejects a template that cannot be sent; returns what to capture from its responses.
+/// Rejects a template that cannot be sent; returns the values to capture from its responses.
 fn check(index: usize, template: &Template) -> Result<Pointers, SourceError> {
     let refused = |name: &HeaderName| {
         REFUSED_HEADERS.contains(name) || matches!(name.as_str(), "keep-alive" | "proxy-connection")
@@ -184,7 +186,7 @@ fn check(index: usize, template: &Template) -> Result<Pointers, SourceError> {
     })
 }
 
-/// Headers of every request, except those of its template and of the target.
+/// The headers of every request, excluding the headers of its template and of the target.
 pub(crate) fn base_headers(config: &EngineConfig) -> HeaderMap {
     let mut headers = HeaderMap::with_capacity(8);
     headers.insert(header::ACCEPT, config.accept.clone());
@@ -195,7 +197,7 @@ pub(crate) fn base_headers(config: &EngineConfig) -> HeaderMap {
     headers
 }
 
-/// Puts the target's prefix before a path.
+/// Prepends the target's path prefix to a path.
 pub(crate) fn prefixed(prefix: &str, path: &PathAndQuery) -> Result<PathAndQuery, SourceError> {
     if prefix.is_empty() {
         return Ok(path.clone());

@@ -1,15 +1,15 @@
-//! CPU time of a thread, and how long it waited for a core, as counted by the kernel.
+//! A thread's CPU time and run-queue wait time, as reported by the kernel.
 
 use std::{fs, ops::Sub, time::Duration};
 
 use nix::time::{ClockId, clock_gettime};
 
-/// Times since the start of the thread.
+/// Cumulative times since the start of the thread.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ThreadTime {
     /// User and system time together.
     pub(crate) cpu: Duration,
-    /// How long the thread was ready to run while other threads had the cores; zero if the kernel does not report that.
+    /// How long the thread was runnable but waiting for a CPU; zero if the kernel does not report it.
     pub(crate) without_core: Duration,
 }
 
@@ -24,8 +24,8 @@ impl ThreadTime {
     }
 }
 
-/// Reads the second number of Linux's `schedstat`, which has three: nanoseconds on a core, nanoseconds waiting for a core,
-/// number of time slices.
+/// Reads the second field of Linux's `schedstat`, which has three: nanoseconds on a CPU, nanoseconds waiting for a CPU,
+/// and the number of time slices.
 fn without_core() -> Option<Duration> {
     let text = fs::read_to_string("/proc/thread-self/schedstat").ok()?;
     let queued_ns = text.split_ascii_whitespace().nth(1)?;

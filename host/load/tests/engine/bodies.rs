@@ -76,7 +76,7 @@ fn a_compressed_watch_is_understood() {
     assert_eq!(result.series[0].counters[counter::WATCH_EVENTS], 10);
 }
 
-/// 300 clients capture a value at the start of a list of 1 MB each; they must not keep 300 MB.
+/// 300 clients each capture a value at the start of a 1 MB list; they must not buffer 300 MB.
 #[cfg(target_os = "linux")]
 #[test]
 fn captures_take_little_memory() {

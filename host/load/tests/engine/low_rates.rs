@@ -1,4 +1,5 @@
-//! At low rates the engine sleeps from arrival to arrival, and reads answers long after they have come.
+//! Tests idle sleep: at low rates, the engine sleeps from arrival to arrival, and reads responses long after they
+//! arrive.
 
 use super::*;
 
@@ -27,7 +28,8 @@ fn the_sleep_is_not_in_the_times() {
         };
         let (result, _) = run_slowly(options, conns);
         assert_all_good(&result, REQUESTS);
-        // With the sleep in them, all but the first would take a whole interval. A busy machine delays only some.
+        // If latencies included the sleep, all requests but the first would take a whole interval. A busy machine
+        // delays only some requests.
         let fast_ns = result.series[0].service_time.quantile(0.04).unwrap();
         assert!(
             fast_ns < INTERVAL_NS * 3 / 4,

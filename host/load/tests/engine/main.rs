@@ -1,5 +1,5 @@
-//! Tests the engine against a server on loopback that misbehaves on request. The tests check counts and error classes, not how
-//! long things take.
+//! Tests the engine against a loopback server that misbehaves on request. The tests check counts and error classes, not
+//! timing.
 #![allow(
     clippy::unwrap_used,
     clippy::expect_used,
@@ -133,7 +133,7 @@ fn run_with(
     run_changed(options, conns, |_| {}, plan, source)
 }
 
-/// Runs a phase with changes to the settings in [`config`].
+/// Runs a phase after applying `configure` to the settings from [`config`].
 fn run_changed(
     options: Options,
     conns: u32,
@@ -291,7 +291,7 @@ fn every_client_gets_as_much_as_any_other_on_uneven_shards() {
     }
 }
 
-/// A source whose first request on each shard gets no answer. `burn` is the CPU time of each batch.
+/// A source whose first request on each shard gets no response. `burn` is the CPU time that each batch takes.
 struct Straggler {
     templates: Vec<Template>,
     has_begun: bool,
@@ -358,7 +358,7 @@ fn a_straggler_changes_neither_rate_nor_the_judgement_of_the_cpu() {
     }
 }
 
-/// Codes of the engine's self-check.
+/// The finding codes of the engine's self-check.
 fn codes(result: &PhaseResult, plan: &PhasePlan) -> Vec<&'static str> {
     let findings = self_check(result, plan, Duration::ZERO).findings;
     findings.iter().map(|finding| finding.code).collect()
@@ -396,7 +396,7 @@ fn two_shards_on_one_core_are_too_many() {
     let codes = codes(&result, &plan);
     let busy = codes.iter().filter(|code| **code == "shard-cpu").count();
     assert_eq!(busy, 2, "{:?}", result.shards);
-    // Responses lay unread while the thread was busy with the source.
+    // Responses stayed unread while the thread was busy with the source.
     assert!(codes.contains(&"send-lag"), "{codes:?}");
 }
 
@@ -413,8 +413,8 @@ fn the_first_request_of_a_phase_leaves_at_its_time() {
         ..plan(1, 1)
     };
     let source = repeat(vec![template("/a")]);
-    // An engine that can only sleep for whole milliseconds would be evenly 0 to 1 ms late, and so less than 0.3 ms in a third of
-    // the phases. Longer delays come from other work on this machine, and are ignored.
+    // With millisecond timers, the lag would be uniform between 0 and 1 ms, and below 0.3 ms in only a third of the
+    // phases. Longer delays come from other work on this machine, and are ignored.
     let (mut in_time, mut late) = (0, 0);
     let end = Instant::now() + Duration::from_secs(60);
     while in_time + late < 40 && Instant::now() < end {
@@ -437,7 +437,7 @@ fn clients_that_were_all_busy_are_said() {
         },
         ..plan(100, 1)
     };
-    // One client needs 5 ms for each of the 100 requests, but they are all due within 50 ms.
+    // One client needs 5 ms for each of the 100 requests, but they are all scheduled within 50 ms.
     let source = repeat(vec![template("/slow")]);
     let (result, _) = run_with(Options::default(), 1, &plan, &source);
     assert_all_good(&result, 100);
@@ -525,7 +525,7 @@ fn plain_target(address: std::net::SocketAddr) -> Target {
     }
 }
 
-/// Reads the header of the next HTTP/2 frame: length of the payload, and kind.
+/// Reads the header of the next HTTP/2 frame, and returns the payload length and the frame type.
 fn next_frame(stream: &mut std::net::TcpStream) -> std::io::Result<(usize, u8)> {
     use std::io::Read as _;
 
@@ -535,7 +535,7 @@ fn next_frame(stream: &mut std::net::TcpStream) -> std::io::Result<(usize, u8)> 
     Ok((bytes as usize, header[3]))
 }
 
-/// Does the server's part of a plain HTTP/2 handshake, including the answer to the client's PING.
+/// Performs the server side of a plaintext HTTP/2 handshake, including the acknowledgement of the client's PING.
 fn shake_hands(stream: &mut std::net::TcpStream) -> std::io::Result<()> {
     use std::io::{Read as _, Write as _};
 
@@ -553,7 +553,7 @@ fn shake_hands(stream: &mut std::net::TcpStream) -> std::io::Result<()> {
     }
 }
 
-/// A plain HTTP/2 server that sends the bytes `answer` in response to every request.
+/// Starts a plaintext HTTP/2 server that responds to every request with the raw bytes in `response`.
 fn answer_with(answer: &'static [u8]) -> Target {
     use std::io::{Read as _, Write as _};
 
@@ -680,7 +680,7 @@ fn stream_wait_is_not_send_lag() {
     let source = repeat(vec![template("/slow")]);
     let (result, _) = run_with(options, 1, &plan, &source);
     assert_all_good(&result, 200);
-    // 200 responses of 5 ms each, one after the other: the last request waits for about a second.
+    // 200 sequential responses of 5 ms each: the last request waits for about a second.
     let response = result.series[0].response_time.max();
     let lag = result.shards[0].send_lag.max();
     assert!(
@@ -721,7 +721,7 @@ fn an_abort_reaches_what_is_just_being_handed_out() {
 #[test]
 fn a_stalled_server_ends_at_the_deadline() {
     let source = repeat(vec![template("/stall"), template("/a")]);
-    // A deadline that requests with an answer never reach.
+    // A deadline that only the stalled requests reach.
     let second = |config: &mut EngineConfig| config.deadline = Some(Duration::from_secs(1));
     let (result, server) = run_changed(Options::default(), 2, second, &plan(20, 4), &source);
     assert_eq!(
@@ -729,7 +729,7 @@ fn a_stalled_server_ends_at_the_deadline() {
         [("connection/request deadline exceeded", 10)]
     );
     assert_eq!(result.series[1].succeeded, 10);
-    // Requests that timed out count with the time that they were waited for.
+    // Requests that timed out are recorded with the time until they were cancelled.
     for times in [
         &result.series[0].response_time,
         &result.series[0].service_time,
@@ -737,7 +737,7 @@ fn a_stalled_server_ends_at_the_deadline() {
         assert_eq!(times.len(), 10);
         assert!(times.min() >= 999_000_000, "{}", times.min());
     }
-    // Each of these requests was cancelled; the server may take a moment to notice the last ones.
+    // Each of these requests was cancelled; the server may see the last resets with a delay.
     for _ in 0..3000 {
         if server.seen.resets.load(Ordering::Relaxed) == 10 {
             return;
@@ -833,7 +833,7 @@ fn a_watch_that_the_server_ends_is_counted() {
     assert_eq!(result.series[0].counters[counter::WATCHES_ENDED], 5);
 }
 
-/// A body of 1 MiB, read at 4 MiB a second, beside others on the same connection.
+/// Reads bodies of 1 MiB at 4 MiB/s, concurrently with other requests on the same connection.
 #[test]
 fn a_slow_client_gets_no_more_than_it_reads() {
     let slow = Template {
@@ -869,7 +869,8 @@ fn events_of_a_watch_are_counted_when_they_come() {
             events += counters
                 .filter_map(|counters| counters.get(counter::WATCH_EVENTS))
                 .sum::<u64>();
-            // Stop after 200 intervals at the latest. An event that is only reported after that was not counted when it came.
+            // Stop after 200 intervals at the latest. An event that is reported only after that was not counted on
+            // arrival.
             if events > 0 || interval.index == 200 {
                 stop.stop();
             }
@@ -1140,12 +1141,12 @@ fn stopping_waits_for_what_is_in_flight_and_aborting_does_not() {
     assert_eq!(result.ended, Ended::Interrupted);
     assert_eq!(errors(&result), [("unknown/aborted", 4)]);
 
-    // The same stop also ends a phase before it begins.
+    // The same signal also ends a phase before it starts.
     let result = engine.run(&endless, &source, &stop, &mut |_| {});
     assert_eq!(result.ended, Ended::Interrupted);
 }
 
-/// The requests have no deadline, so only the limit for the last answers can end the wait.
+/// The requests have no deadline, so only the drain timeout can end the wait.
 #[test]
 fn what_has_no_answer_after_the_drain_is_given_up() {
     let server = Server::start(Options::default());
@@ -1193,7 +1194,7 @@ fn what_has_no_answer_after_the_drain_is_given_up() {
     assert_eq!(count(&result, counter::GIVEN_UP), 2);
 }
 
-/// A phase that ends early waits for its last answers, but not for the rest of its planned duration.
+/// A phase that ends early waits for its in-flight requests, but not for the rest of its planned duration.
 #[test]
 fn a_load_that_ends_early_drains_from_then_on() {
     let server = Server::start(Options::default());

@@ -230,8 +230,8 @@ fn gone(headers: &http::HeaderMap) -> Response<Bytes> {
     response.body(body.to_string().into()).unwrap()
 }
 
-/// The response that a request describes: its body, with the status in `x-status` and the headers `x-content-type` and
-/// `x-content-encoding` without their prefix. None for other requests.
+/// The response that a request specifies: its own body, with the status from `x-status`, and the headers
+/// `x-content-type` and `x-content-encoding` without their prefix. Returns `None` for other requests.
 fn scripted_head(headers: &http::HeaderMap) -> Option<Response<()>> {
     let mut head = Response::builder().status(headers.get("x-status")?.as_bytes());
     for name in ["content-type", "content-encoding"] {

@@ -1,4 +1,4 @@
-//! Tests headers, deadlines and arrival times of single requests, and the outcomes that sources receive.
+//! Tests per-request headers, deadlines and arrival times, and the outcomes that sources receive.
 
 use std::{
     collections::VecDeque,
@@ -15,7 +15,7 @@ use kperf_load::{
 
 use crate::{errors, plan, run_changed, run_with, server::Options, template};
 
-/// A source with a single batch, which records the outcomes.
+/// A source that provides a single batch and records the outcomes.
 struct Once {
     templates: Vec<Template>,
     batch: Batch,
@@ -131,7 +131,7 @@ fn a_request_that_never_left_has_no_service_time() {
 
 const PAUSE_NS: u64 = 5_000_000;
 
-/// A source that sends each request `PAUSE_NS` after the answer to the last one.
+/// A source that sends each request `THINK_TIME_NS` after the previous response.
 struct Thinker {
     templates: Vec<Template>,
     left: u32,
@@ -193,12 +193,12 @@ fn the_next_time_may_depend_on_an_answer() {
     }
 }
 
-/// A source with a number of requests and, optionally, their arrival times.
+/// A source with a fixed number of requests and, optionally, their arrival times.
 #[derive(Clone, Default)]
 struct Trace {
     templates: Vec<Template>,
     requests: u32,
-    /// Returned when the requests are used up.
+    /// The error to return when the requests are exhausted.
     failure: Option<SourceError>,
     times_ns: VecDeque<u64>,
     /// If true, each outcome makes one more arrival time available.
@@ -277,7 +277,7 @@ fn a_source_that_fails_between_two_arrivals_ends_the_phase() {
 
 #[test]
 fn the_next_time_may_depend_on_an_answer_when_all_requests_are_there() {
-    // There are more requests than arrival times, so the phase ends with the last answer.
+    // There are more requests than arrival times, so the phase ends with the last response.
     let source = Trace {
         templates: vec![template("/a")],
         requests: 8,
@@ -291,7 +291,7 @@ fn the_next_time_may_depend_on_an_answer_when_all_requests_are_there() {
     assert_eq!(result.series[0].succeeded, 5);
 }
 
-/// A source that reacts to outcomes, takes 2 ms for a call, and sends bursts of 400 requests a second apart.
+/// A source that reacts to outcomes, takes 2 ms per call, and sends bursts of 400 requests one second apart.
 struct SlowBursts {
     templates: Vec<Template>,
     times_ns: VecDeque<u64>,
@@ -337,7 +337,7 @@ fn the_requests_of_a_burst_are_fetched_before_it_is_due() {
         result.counters[counter::FEED_STARVED]
     };
     assert_eq!(starved(400), 0, "the burst at the very beginning");
-    // Without fetching ahead, a burst waits for 24 calls. A busy machine may not make all of them in time.
+    // Without prefetching, a burst waits for 24 calls. A busy machine may not complete all prefetch calls in time.
     assert!((0..10).any(|_| starved(800) < 20));
 }
 

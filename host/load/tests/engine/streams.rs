@@ -63,7 +63,8 @@ fn wait_before_a_retry_is_not_service_time() {
     assert!(Duration::from_nanos(wait) >= hold / 2);
     let retried = &result.series[0];
     assert_eq!(retried.counters[counter::RETRIES], 1);
-    // The retry is the third request, so the server rejects it too, and only this value has its service time.
+    // The retry is the third request, so the server rejects it too. Its service time therefore appears only in
+    // `max_service_time`.
     let service = result.streams().max_service_time;
     assert!(service < Duration::from_nanos(wait), "{service:?}");
 }

@@ -1,24 +1,24 @@
-//! Parses command lines exactly as the programs do: which options exist, which of them take a value, and which arguments
-//! are left.
+//! Parses command lines exactly as the programs do: which options exist, which of them take a value, and which
+//! arguments are positional.
 //!
-//! Nothing is guessed. Unknown options, abbreviated names, and values that could be read as options are rejected. So no
-//! version of a program can find more in a command line than was checked here.
+//! The parser is strict. It rejects unknown options, abbreviated names, and values that could be parsed as options, so
+//! that no version of a program can see an option that was not checked here.
 
-/// How a program reads its arguments.
+/// The option syntax of a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Style {
     /// Like getopt_long: single letters after one dash, which may be grouped, and names after two dashes.
     Getopt,
     /// Single letters after one dash, never grouped, because versions differ in which letters take a value.
     Letters,
-    /// Whole words, including their dashes.
+    /// Each option is a whole word, including its dashes.
     Words,
-    /// Like Go's flag package: names after one or two dashes, with the value as the next argument or after `=`. The first
-    /// other argument ends the options.
+    /// Like Go's flag package: names after one or two dashes, with the value as the next argument or after `=`. The
+    /// first positional argument ends the options.
     Go,
 }
 
-/// Names, separated by spaces.
+/// A space-separated list of names.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Names(pub(super) &'static str);
 
@@ -32,7 +32,7 @@ impl Names {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Grammar {
     pub(super) style: Style,
-    /// Options without a value. With [`Style::Go`] they may also have `=true` or `=false`.
+    /// Options without a value. With [`OptionStyle::Go`] they may also have `=true` or `=false`.
     pub(super) flags: Names,
     /// Options with a value.
     pub(super) values: Names,
@@ -43,7 +43,6 @@ pub(super) struct Grammar {
 pub(super) struct Line<'a> {
     pub(super) flags: Vec<&'a str>,
     pub(super) values: Vec<(&'a str, &'a str)>,
-    /// Arguments that are not options.
     pub(super) words: Vec<&'a str>,
 }
 
@@ -52,7 +51,7 @@ impl<'a> Line<'a> {
         self.flags.iter().any(|flag| names.contains(flag))
     }
 
-    /// All values given for an option, under any of these names.
+    /// Returns all values of an option, under any of its `names`.
     pub(super) fn of(&self, names: &[&str]) -> Vec<&'a str> {
         self.values
             .iter()
@@ -100,8 +99,8 @@ impl Grammar {
         Ok(line)
     }
 
-    /// Splits an argument into the option's name and an attached value. In a group of letters (`-abc`), all but the last
-    /// are flags, and are added to `line`.
+    /// Splits an argument into the option's name and an attached value. In grouped short options (`-abc`), all but the
+    /// last are flags, and are added to `parsed`.
     fn split<'a>(
         &self,
         arg: &'a str,

@@ -1,4 +1,4 @@
-//! Allowed options of each program: only those needed for measuring.
+//! The allowed options of each program: only those needed for measurements.
 
 use super::grammar::{Grammar, Names, Style};
 
@@ -60,7 +60,7 @@ pub(super) const QPERF_CLIENT: Grammar = Grammar {
     ),
 };
 
-/// qperf's tests that need no special hardware. `quit` is left out, because it ends the server.
+/// The qperf tests that need no special hardware. `quit` is excluded because it stops the server.
 pub(super) const QPERF_TESTS: Names = Names("conf sctp_bw sctp_lat tcp_bw tcp_lat udp_bw udp_lat");
 
 pub(super) const FORTIO_SERVER: Grammar = Grammar {

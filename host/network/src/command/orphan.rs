@@ -1,9 +1,9 @@
-//! Ends the tools of a worker that was killed, so that they do not keep ports and cause traffic.
+//! Kills the tools of a killed worker, so that they do not hold ports or generate traffic.
 
 use std::process::Command;
 
-/// Makes the kernel kill the process when its worker ends for any reason. This depends on the thread that starts the
-/// process, so workers start tools only from threads that exist until the end.
+/// Makes the kernel kill the process when its worker exits for any reason. The signal is tied to the spawning thread,
+/// so workers spawn tools only from threads that live until the worker exits.
 #[cfg(target_os = "linux")]
 #[allow(
     unsafe_code,
@@ -18,6 +18,7 @@ pub(super) fn end_with_parent(builder: &mut Command) {
     }
 }
 
-/// Only Linux can do this. On other systems the tools of a killed worker keep running; the help of `net run` says so.
+/// Only Linux supports this. On other systems the tools of a killed worker keep running, as the help of `net run`
+/// documents.
 #[cfg(not(target_os = "linux"))]
 pub(super) fn end_with_parent(_: &mut Command) {}

@@ -18,7 +18,7 @@ fn is_alive(pid: &str) -> bool {
     std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z"))
 }
 
-/// Wait a moment until the signal has taken effect.
+/// Waits until the process has died: signal delivery is asynchronous.
 async fn dies(pid: Vec<u8>) {
     let pid = String::from_utf8(pid).unwrap();
     timeout(Duration::from_secs(60), async {
@@ -75,7 +75,7 @@ async fn at_its_limit_it_is_ended() {
 #[tokio::test]
 async fn what_is_killed_by_others_ends_by_itself() {
     assert!(run("echo end", None, 100).await.by_itself);
-    // Simulates a SIGKILL from elsewhere, shortly before the worker's own SIGTERM.
+    // Simulates an external SIGKILL shortly before the worker's own SIGTERM.
     let killed = "trap 'kill -KILL $$' TERM; echo on; while :; do sleep 0.01; done";
     assert!(run_until_stopped(killed).await.by_itself);
     let told = run_until_stopped("echo on; exec sleep 1000").await;

@@ -1,4 +1,4 @@
-//! Options of a run, and reports of its progress.
+//! Run options and progress events.
 
 use std::{future::Future, net::SocketAddr, path::PathBuf, pin::Pin, sync::Arc, time::Duration};
 
@@ -11,14 +11,14 @@ use crate::{
     tool::{Command, Tool},
 };
 
-/// Placeholder for the server in commands that are only compared. This address is reserved for documentation (RFC 5737) and
-/// never contacted.
+/// Placeholder for the server in commands that are only compared. This address is reserved for documentation (RFC 5737)
+/// and is never contacted.
 const ANY_HOST: &str = "192.0.2.1";
 #[derive(Clone)]
 pub struct OrchestratorOptions {
-    /// Address to listen on; port 0 = any free port.
+    /// Address to listen on; port 0 selects a free port.
     pub listen: SocketAddr,
-    /// Certificates of the run; none = no TLS.
+    /// Certificates of the run; `None` disables TLS.
     pub certificates: Option<RunCertificates>,
     pub benchmark: String,
     /// Name of the reading to show in tables; stored in the results.
@@ -26,30 +26,30 @@ pub struct OrchestratorOptions {
     /// Pairs of workers and paths to measure.
     pub selection: Selection,
     pub workers: usize,
-    /// How often every pair is measured.
+    /// Number of measurements per pair.
     pub samples: u32,
-    /// Time limit for workers to register. After that, the run starts if there are at least two.
+    /// Timeout for worker registration. When it expires, the run starts if at least two workers have registered.
     pub timeout: Duration,
-    /// How long to wait for a lost worker, after all tasks that do not need it.
+    /// How long to wait for a lost worker to reconnect, once all tasks that do not need it have run.
     pub replacement: Duration,
-    /// Shortest time limit for a client; the tool may ask for a longer one.
+    /// Timeout for a client; the tool may require a longer one.
     pub task_limit: Duration,
-    /// Time limit for a server to become ready.
+    /// Timeout for a server to become ready.
     pub server_limit: Duration,
-    /// Limit for the total time, counted from the start of the wait for workers. It also includes the time before a crash
-    /// of the orchestrator.
+    /// Maximum duration of the run, counted from the start of the wait for workers. It includes the time spent before a
+    /// crash of the orchestrator.
     pub deadline: Duration,
     /// Directory for the journal and the results.
     pub directory: PathBuf,
     pub progress: Arc<dyn Fn(Progress<'_>) + Send + Sync>,
-    /// Makes a future that is ready when the user no longer wants to wait for running commands.
+    /// Creates a future that completes when the user no longer wants to wait for running commands.
     pub abort: Abort,
 }
 
 pub type Abort = Arc<dyn Fn() -> Waiting + Send + Sync>;
 pub(super) type Waiting = Pin<Box<dyn Future<Output = ()> + Send>>;
 
-/// An [`Abort`] that is never ready.
+/// Returns an [`Abort`] that never fires.
 pub fn never() -> Abort {
     Arc::new(|| Box::pin(std::future::pending()))
 }
@@ -108,8 +108,8 @@ pub(super) fn check(
     }
 }
 
-/// The commands of all variants for a fixed host, to recognise a run: other parameters, or another version of a tool, make
-/// a different run.
+/// Renders the commands of all variants for a placeholder host. They are part of the run's identity: different
+/// parameters or a different tool version make a different run.
 pub(super) async fn plans(variants: &[Variant]) -> Vec<String> {
     let mut plans = Vec::with_capacity(variants.len());
     for variant in variants {

@@ -15,17 +15,17 @@ use crate::{
     wire::error_of,
 };
 
-/// Time that a worker has to end a command and send its output, in addition to the time of the command itself.
+/// Time allowed for a worker to stop a command and send its output, on top of the command's own timeout.
 const ANSWER: Duration = Duration::from_secs(10);
 
-/// Why a task was ended before its client.
+/// Why a task ended before its client finished.
 enum Broken {
     Failed(ToolError),
     /// A worker was lost, so the task is cancelled.
     Lost(ToolError),
     /// The run is ending, so the task is cancelled.
     CutShort,
-    /// This worker does not answer.
+    /// The named worker did not respond in time.
     Silent(String),
 }
 
@@ -37,7 +37,7 @@ struct Turn {
 }
 
 impl Turn {
-    /// Records how the server ended, if it ended by itself during this task.
+    /// Records the server's exit status if it exited on its own during this task.
     fn note(&mut self, report: &Report) {
         if let Report::ServerEnded(ended) = report
             && !ended.ordered
@@ -49,8 +49,8 @@ impl Turn {
 }
 
 impl Run {
-    /// Runs a task; both its workers must be connected. Returns the task if it should be repeated, because a worker was
-    /// lost for the first time and may come back.
+    /// Runs a task; both of its workers must be connected. Returns the task's key if it should be retried, because it
+    /// lost a worker for the first time and that worker may reconnect.
     pub(super) async fn turn(&mut self, key: TaskKey) -> Result<Option<TaskKey>, NetworkError> {
         self.number += 1;
         (self.options.progress)(Progress::Begins {
@@ -64,7 +64,7 @@ impl Run {
             .zip(self.roster.connection(&key.server));
         let occupied = self.roster.occupy(&key.client, &key.server);
         let (Some((client, server)), true) = (connections, occupied) else {
-            // This cannot happen: tasks run one at a time, and only with connected workers.
+            // Unreachable: tasks run one at a time, and only with connected workers.
             return Err(NetworkError::Options(format!("{key}: a worker is busy")));
         };
         let mut turn = Turn {
@@ -94,7 +94,7 @@ impl Run {
                     TaskState::TimedOut,
                     Some(ToolError::new("timed_out", message)),
                 );
-                // When its stream is closed, the worker ends everything that it runs.
+                // A worker stops all its processes when its stream is closed.
                 self.roster.expel(&worker);
             }
             Err(Broken::CutShort) => {
@@ -108,14 +108,14 @@ impl Run {
                 );
             }
         }
-        // The server is kept for the next client, unless workers share their ports. After an error it is ended, because it
-        // may still be busy with a client that vanished. At the end of the run, it ends with its worker.
+        // The server is reused for the next client, unless workers share their ports. After an error it is stopped,
+        // because it may still be busy with a client that vanished. At the end of the run, it exits with its worker.
         let may_be_busy = is_final && turn.record.error.is_some();
         if self.roster.share_ports() || may_be_busy {
             self.stop_server(&mut turn).await;
         }
         turn.record.ended_unix_ms = Some(unix_ms());
-        // Do not record the end of a task that was interrupted, so that it is repeated if the run is continued.
+        // An interrupted task is not journaled as ended, so that it is repeated if the run is resumed.
         if is_final {
             self.journal.end(&turn.record)?;
         }
@@ -176,7 +176,7 @@ impl Run {
             limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
         });
         self.roster.order(&name, order);
-        // Allow time for ending a server with other parameters first.
+        // Allow time to first stop a server that runs with different parameters.
         let until = Instant::now() + limit + 2 * GRACE + ANSWER;
         loop {
             if let Report::ServerReady(ready) = self.next(turn, until, &name).await?
@@ -226,7 +226,7 @@ impl Run {
         }
     }
 
-    /// Ends a client that is still running although its task is over, so that it does not disturb the next task.
+    /// Stops a client that is still running after its task has ended, so that it does not interfere with the next task.
     async fn stop_client(&mut self, turn: &mut Turn) {
         let name = turn.record.key.client.clone();
         let order = order::Order::StopClient(StopClient { task: turn.number });
@@ -247,7 +247,7 @@ impl Run {
         }
     }
 
-    /// Ends the server, if the next one needs its ports, or if it may be too busy for the next client.
+    /// Stops the server, because the next server needs its ports or because it may be too busy for the next client.
     async fn stop_server(&mut self, turn: &mut Turn) {
         let name = turn.record.key.server.clone();
         let order = order::Order::StopServer(StopServer { task: turn.number });
@@ -268,8 +268,7 @@ impl Run {
         }
     }
 
-    /// Waits for the next report from one of the two workers. `awaited` is the worker that should answer, and is blamed for
-    /// a timeout.
+    /// Waits for the next report from either worker of the task. A timeout is attributed to `expected_worker`.
     async fn next(
         &mut self,
         turn: &mut Turn,
@@ -303,7 +302,7 @@ impl Run {
         }
     }
 
-    /// Determines the final state of a task from how its client ended, and reads the client's output.
+    /// Determines the final state of a task from its client's exit status, and parses the client's output.
     async fn evaluate(&mut self, record: &mut TaskRecord, ended: ClientEnded) {
         if let Some(mut error) = error_of(&ended.error_class, &ended.error) {
             error.message = format!("on {}: {}", record.key.client, error.message);
@@ -311,7 +310,7 @@ impl Run {
         }
         let timed_out = ended.timed_out;
         keep(record, ended);
-        // Check the time limit before the exit code, because newer versions of iperf3 exit with 0 when they are ended.
+        // Check for a timeout before the exit code, because newer versions of iperf3 exit with 0 when terminated.
         let state = match (timed_out, record.exit_code) {
             (true, _) => TaskState::TimedOut,
             (false, Some(0)) => TaskState::Done,
@@ -331,7 +330,7 @@ impl Run {
             None => Err(ToolError::new("plan", "there is no such variant")),
         };
         match parsed {
-            // A client that was ended at its limit has no valid result, even if the tool finds numbers in its output.
+            // A client that timed out has no valid result, even if the tool finds measurements in its output.
             Ok(_) if timed_out => {
                 let message = format!("ended at its limit of {} ms", record.limit_ms);
                 record.end(state, Some(ToolError::new("timed_out", message)));
@@ -360,8 +359,8 @@ fn text(bytes: Vec<u8>) -> String {
         .unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
-/// Runs work of a tool on a separate thread. A tool is a plugin, and may compute for a long time, which would block the
-/// threads that serve workers.
+/// Calls a tool on a blocking thread. A tool is a plugin and may compute for a long time, which would block the threads
+/// that serve the workers.
 pub(super) async fn on_its_own<T: Send + 'static>(
     tool: &Arc<dyn Tool>,
     ask: impl FnOnce(&dyn Tool) -> Result<T, ToolError> + Send + 'static,

@@ -28,7 +28,7 @@ fn a_replacement_waits_for_the_end_of_the_task() {
     assert_eq!(join(&mut roster, "c", 5), Ok(()));
     roster.release();
     assert_eq!(join(&mut roster, "a", 6), Ok(()));
-    // The end of the old connection must not affect the new one.
+    // Closing the old connection must not affect the new connection.
     assert_eq!(roster.left(1), None);
     assert_eq!(roster.connection("a"), Some(6));
     assert_eq!(roster.left(6).as_deref(), Some("a"));

@@ -116,7 +116,7 @@ fn worse_by_more_than_the_tolerance_fails() {
         assert_eq!(checks[0].measured(), Some(pod / 100.0));
         assert_eq!((&*checks[0].client, &*checks[0].server), ("a", "b"));
     }
-    // For times, less is better.
+    // For latencies, lower is better.
     for (pod, passed) in [(50.0, true), (110.0, true), (111.0, false)] {
         let run = both_paths(&[pod], &[100.0]);
         let checks = tolerance("pod latency within 10% of host").judge(&run);
@@ -199,7 +199,7 @@ fn what_was_not_measured_never_passes() {
     let other = both_paths(&[1.0], &[1.0]);
     let said = reason(tolerance("pod jitter within 10% of host").judge(&other));
     assert!(said.contains("reports no jitter"), "{said}");
-    // A pair that was measured on only one path fails. Other pairs are still judged.
+    // A pair that was measured on only one path fails. Other pairs are still evaluated.
     let uneven = run(
         workers(),
         vec![
@@ -230,7 +230,7 @@ fn what_cannot_be_missed_is_not_kept() {
         assert!(reason.contains("more is better"), "{reason}");
     }
     assert!(judge("pod within 99.5% of host").passed());
-    // For times, less is better, and they can grow without limit, so 1000 % is a valid tolerance.
+    // For latencies, lower is better and there is no upper bound, so 1000 % is a valid tolerance.
     assert!(judge("pod latency within 1000% of host").passed());
     assert!(!judge("host latency within 1000% of pod").passed());
 }

@@ -24,7 +24,7 @@ use tokio::{task::JoinHandle, time::timeout};
 
 use super::support::Scripts;
 
-/// Generous, as this only detects that a run hangs.
+/// Generous, because it only detects hangs.
 pub const NOT_HANGING: Duration = Duration::from_secs(240);
 
 pub const NODE: &str = env!("CARGO_BIN_EXE_kperf-network-node");
@@ -48,7 +48,7 @@ pub fn worker_options(certificates: &RunCertificates, port: u16, number: usize) 
     }
 }
 
-/// Runs all tasks with this many workers in this process. Returns the result of the run, and of each worker.
+/// Runs all tasks with `options.workers` in-process workers. Returns the results of the run and of each worker.
 pub async fn run(
     mut options: OrchestratorOptions,
     scripts: Scripts,
@@ -133,7 +133,7 @@ pub fn class(task: &TaskRecord) -> &str {
     task.error.as_ref().map_or("", |error| &error.class)
 }
 
-/// True if any process has this text in its command line.
+/// Returns whether any process has this text in its command line.
 pub fn runs_with(text: &str) -> bool {
     std::fs::read_dir("/proc")
         .unwrap()

@@ -24,7 +24,7 @@ pub struct Scripts {
 }
 
 impl Scripts {
-    /// A tool with this client, and a server that is ready at once and never ends.
+    /// Creates a tool with this client script, and a server that is ready immediately and never exits.
     pub fn client(client: &str) -> Self {
         Self {
             program: "sh".to_owned(),
@@ -82,7 +82,7 @@ impl Tool for Scripts {
     }
 }
 
-/// All limits are long, so that tests pass on a slow machine. A test should never reach them.
+/// Returns options with long timeouts, so that tests pass on a slow machine. A test should never reach them.
 pub fn options(directory: &Path, workers: usize) -> OrchestratorOptions {
     OrchestratorOptions {
         listen: ([127, 0, 0, 1], 0).into(),

@@ -1,5 +1,5 @@
-//! The files for each runner: plan, profile, and components in parts. They are mounted from ConfigMaps in a cluster,
-//! and in a folder on this machine. In both cases the runners check their digests.
+//! The files that each runner receives: the plan, the profile, and components split into parts. In a cluster they are
+//! mounted from ConfigMaps; locally they are written to a directory. In both cases the runners verify their digests.
 
 use std::{
     fs, io,
@@ -11,15 +11,15 @@ use kperf_cluster::api::parcel::{self, PART_BYTES, Parcel, ParcelError};
 use super::plan::{Plan, SCHEMA};
 
 pub(crate) const PLAN_FILE: &str = "group.json";
-/// Name of the profile's file, both packed and unpacked.
+/// File name of the profile, both packed and unpacked.
 pub const PROFILE_FILE: &str = "profile.yaml";
 /// Plan and profile share one ConfigMap, which can hold 1 MiB.
 const MAX_PROFILE_BYTES: usize = 900 << 10;
 
-/// A plugin component that is not part of the program.
+/// A plugin component that is not built in.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Component {
-    /// The file name used in the profile, without a folder.
+    /// The file name used in the profile, without a directory.
     pub file: String,
     pub bytes: Vec<u8>,
 }
@@ -32,7 +32,7 @@ pub struct Bundle {
     pub parts: Vec<(String, Vec<u8>)>,
 }
 
-/// A bundle is too large, or was damaged on its way.
+/// A bundle is too large, cannot be read or written, or is corrupt.
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
     #[error(
@@ -90,7 +90,7 @@ impl Bundle {
         })
     }
 
-    /// Writes all files into a folder, in the same way as they are mounted in a pod.
+    /// Writes all files to a directory, in the same layout as they are mounted in a pod.
     pub fn write(&self, folder: &Path) -> Result<(), BundleError> {
         write(&folder.join(PLAN_FILE), self.plan.text().as_bytes())?;
         write(&folder.join(PROFILE_FILE), self.profile.as_bytes())?;

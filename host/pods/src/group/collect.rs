@@ -15,19 +15,19 @@ use crate::{
     store::{Store, StoreError},
 };
 
-/// Reports fetched at the same time; also limits how many are in memory.
+/// Maximum number of reports fetched concurrently, which also bounds how many are in memory.
 const PARALLEL: u32 = 16;
-/// Annotation of a Job's pod with the runner's number.
+/// Annotation on a Job's pod that holds the runner's index.
 const INDEX: &str = "batch.kubernetes.io/job-completion-index";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Runner {
-    /// Number of the runner, from 0.
+    /// Zero-based index of the runner.
     pub index: u32,
-    /// Name of the runner's pod; empty if the runner never left a message.
+    /// Name of the runner's pod; empty if the runner never posted a status.
     pub name: String,
     pub node: String,
-    /// How far the runner's clock is ahead of the API server's, in milliseconds; none if unknown.
+    /// How far the runner's clock is ahead of the API server's, in milliseconds; `None` if unknown.
     pub clock_ahead_ms: Option<i64>,
     pub end: End,
 }
@@ -38,12 +38,11 @@ pub enum End {
     Reported(Vec<u8>),
     /// The runner reported that it failed, with this reason.
     Failed(String),
-    /// The runner ended without a last message, or was never ready.
+    /// The runner exited without a final status, or was never ready.
     Silent { was_ready: bool },
 }
 
-/// Fetches the results of all runners, in their order. If a message or report cannot be read, that runner counts as
-/// failed.
+/// Fetches the results of all runners, in index order. A runner whose status or report cannot be read counts as failed.
 pub async fn collect(
     store: &Store,
     plan: &Plan,
@@ -111,7 +110,7 @@ pub struct MissingRunner {
     pub why: String,
 }
 
-/// Finds out from their failed pods why runners are missing, by their numbers.
+/// Determines from the failed pods why runners have no report. The map is keyed by runner index.
 pub async fn why_missing(
     cluster: &Cluster,
     namespace: &str,

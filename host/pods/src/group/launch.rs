@@ -29,19 +29,19 @@ use crate::{
     store::StoreError,
 };
 
-/// Time limit for removing the objects of a group that could not be created completely.
+/// Timeout for deleting the objects of a partially created group.
 const CLEAN_UP: Duration = Duration::from_secs(60);
-/// Pause between two checks of a namespace that is being deleted.
+/// Interval between polls of a terminating namespace.
 const POLL: Duration = Duration::from_millis(500);
 
-/// Time reserved for deleting the last ConfigMaps, even if the other objects took the whole time limit.
+/// Time reserved for deleting the ConfigMaps, even if the other objects used up the whole timeout.
 const LAST_OBJECTS: Duration = Duration::from_secs(10);
 
 #[derive(Clone, Copy)]
 enum Place {
     /// In the namespace of the group.
     Group,
-    /// In the namespace of the group, and in those that the load uses.
+    /// In the namespace of the group, and in the namespaces that the load uses.
     Load,
     /// Cluster-scoped, and only created if the load uses all namespaces.
     Everywhere,
@@ -64,7 +64,8 @@ const KINDS: &[(&str, &str, Place)] = &[
     ),
 ];
 
-/// Creates a group. Its pods do not need this process any more. If an object cannot be created, the others are removed.
+/// Creates a group. Its pods do not depend on this process afterwards. If an object cannot be created, the others are
+/// deleted.
 pub async fn create(
     cluster: &Cluster,
     spec: &GroupSpec,
@@ -98,7 +99,7 @@ pub async fn create(
 
 /// The only kinds that the session may create.
 fn grants() -> Vec<Grant> {
-    // All of these can be parsed, which a test checks.
+    // A test checks that all of these parse.
     [
         "create:jobs.batch",
         "create:configmaps",
@@ -114,13 +115,13 @@ fn grants() -> Vec<Grant> {
     .collect()
 }
 
-/// Checks that the service account exists. Without it, no pod could be created, and the Job would try forever.
+/// Checks that the service account exists. Without it, no pod could be created, and the Job would retry forever.
 async fn check_account(
     cluster: &Cluster,
     spec: &GroupSpec,
     stop: &Stop,
 ) -> Result<(), LaunchError> {
-    // Kubernetes creates the account `default` in each namespace, in a new one with a short delay.
+    // Kubernetes creates the `default` service account in every namespace, with a short delay in a new namespace.
     let Some(account) = spec
         .service_account
         .as_deref()
@@ -137,7 +138,7 @@ async fn check_account(
             account: account.to_owned(),
             namespace: spec.namespace.clone(),
         }),
-        // Users may be allowed to use an account that they cannot read.
+        // Users may be allowed to use a service account that they cannot read.
         Err(failure) if failure.code == Code::Forbidden => Ok(()),
         Ok(_) => Ok(()),
         Err(failure) => Err(LaunchError::api(format!(
@@ -158,7 +159,7 @@ async fn ensure_namespace(cluster: &Cluster, name: &str, stop: &Stop) -> Result<
             Ok(namespace) if namespace["metadata"]["deletionTimestamp"].is_null() => {
                 return check_no_run_owns(&namespace).map_err(what());
             }
-            // The namespace is being deleted after its last group, so wait and create it again.
+            // The namespace is terminating after its last group was deleted, so wait and create it again.
             Ok(_) if Instant::now() < deadline && !stop.is_stopped() => {
                 tokio::time::sleep(POLL).await;
             }
@@ -201,7 +202,7 @@ pub struct Found {
     pub run: RunId,
 }
 
-/// The groups in a namespace, sorted by name.
+/// Lists the groups in a namespace, sorted by name.
 pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<Found>, LaunchError> {
     let scope = Scope::namespace(namespace).labels(format!(
         "{PART_LABEL}={PLAN_PART},{GROUP_LABEL},{RUN_LABEL}"
@@ -242,7 +243,7 @@ impl Found {
 }
 
 /// Deletes all objects of a group in all namespaces, and waits until they are gone. The plan is deleted last: as long
-/// as it exists, the group can be found, and the removal repeated.
+/// as it exists, the group can be found and the deletion retried.
 pub async fn delete(cluster: &Cluster, group: &Found, within: Duration) -> CleanReport {
     let deadline = Instant::now() + within;
     let failed = |what: &str, error: String| CleanReport {
@@ -287,7 +288,7 @@ pub async fn delete(cluster: &Cluster, group: &Found, within: Duration) -> Clean
     }
 }
 
-/// Finds out where the load has permissions. If the plan cannot be read, this may be in all namespaces.
+/// Returns the scope of the load's permissions. If the plan is missing or invalid, assumes that they are cluster-wide.
 async fn reach(cluster: &Cluster, group: &Found) -> Result<Reach, LaunchError> {
     match group.plan(cluster).await {
         Ok(plan) => Ok(plan.reach),
@@ -302,7 +303,7 @@ async fn reach(cluster: &Cluster, group: &Found) -> Result<Reach, LaunchError> {
     }
 }
 
-/// Deletes the ConfigMaps of a group, the one with the plan last.
+/// Deletes the ConfigMaps of a group; the ConfigMap with the plan is deleted last.
 async fn delete_config_maps(
     cluster: &Cluster,
     group: &Found,
@@ -326,7 +327,7 @@ async fn delete_config_maps(
     let objects = RunObjects::of_kinds([(config_maps, namespaces)]);
     let mut last = cleanup::clean(cluster, &group.run, Some(&objects), within, |_| {}).await;
     if last.is_complete() && !there.is_empty() {
-        // The report lacks ConfigMaps that were already gone when the clean-up began, so correct the count.
+        // The report lacks ConfigMaps that were already gone when the cleanup started, so correct the count.
         let deleted = last.deleted.entry("configmaps".to_owned()).or_default();
         *deleted = (*deleted).max(there.len() as u64 + 1);
     }
@@ -342,8 +343,7 @@ fn joined(mut one: CleanReport, other: CleanReport) -> CleanReport {
     one
 }
 
-/// Deletes a namespace that was created for runner groups, if it has no groups any more. Returns true if it was
-/// deleted.
+/// Deletes a namespace that was created for runner groups, if no groups are left in it. Returns whether it was deleted.
 pub async fn delete_namespace(
     cluster: &Cluster,
     name: &str,
@@ -370,7 +370,7 @@ pub async fn delete_namespace(
     };
     match cluster.delete(&namespaces, "", name, &options).await {
         Ok(()) => {}
-        // The user may not delete namespaces. Keep this one; the next group can use it.
+        // The user may not delete namespaces. Keep the namespace; the next group can reuse it.
         Err(failure) if failure.code == Code::Forbidden => {
             tracing::warn!("namespace {name} stays: {failure}");
             return Ok(false);

@@ -1,12 +1,12 @@
-//! Lets the runners of a group start at the same time, without a coordinator.
+//! The start barrier: the runners of a group agree on a start time without a coordinator.
 //!
-//! Each runner leaves a message that it is ready, and polls for the start time. The first runner leads: it checks the
-//! messages of the others, and writes the start time once all are ready, or after the ready timeout. If it is late or
-//! dead, the second one leads after a while, then the third. The store accepts only one start time.
+//! Each runner posts that it is ready, and polls for the start time. The first runner is the leader: it reads the
+//! status of the others, and writes the start time once all are ready, or after the ready timeout. If it is late or
+//! dead, the second runner takes over after a delay, then the third. The store accepts only one start time.
 //!
-//! The start is a time of day, slightly in the future, so that all runners read it before it comes. A runner that reads
-//! it too late does not run, because its load would begin later than the others'. A runner also refuses a start that is
-//! further in the future than any runner would propose, as that means that their clocks differ.
+//! The start time is a wall-clock time slightly in the future, so that all runners read it before it arrives. A runner
+//! that reads it too late does not run, because its load would start later than the others'. A runner also rejects a
+//! start time that is further in the future than any runner would propose, because that indicates clock skew.
 
 use std::{
     collections::BTreeSet,
@@ -25,8 +25,8 @@ use crate::{
 /// How much longer than the ready timeout runners wait for the start, in case the store is unavailable.
 const LAST_WAIT: Duration = Duration::from_secs(60);
 
-/// How far in the future a start may be, as a multiple of the margin: one margin is planned, the rest allows for
-/// different clocks.
+/// How far in the future a start time may be, as a multiple of the start margin: one margin is intended, and the rest
+/// allows for clock skew.
 const MARGINS: u32 = 3;
 
 #[derive(Debug, thiserror::Error)]
@@ -49,7 +49,7 @@ pub enum MeetError {
     Stopped,
 }
 
-/// Reports that the runner is ready, and waits until the start time is known. Does not wait for the start itself.
+/// Posts that the runner is ready, and waits until the start time is known. Does not wait for the start itself.
 pub async fn meet(
     store: &Store,
     plan: &Plan,
@@ -78,7 +78,7 @@ async fn wait(store: &Store, plan: &Plan, runner: u32) -> Result<Start, MeetErro
     let poll = store.poll(plan.count);
     let leads_from = ready + leads_after(plan, runner, poll, store.patience());
     let ends = ready + plan.ready_timeout() + LAST_WAIT + store.margin(plan.count);
-    // Spread the polls of the runners over time.
+    // Stagger the polls of the runners.
     sleep(poll.mul_f64(f64::from(runner % 16) / 16.0)).await;
     let mut others = Others::of(plan, runner);
     loop {
@@ -89,11 +89,12 @@ async fn wait(store: &Store, plan: &Plan, runner: u32) -> Result<Start, MeetErro
             let is_over = ready.elapsed() >= plan.ready_timeout();
             others.look(store, is_over).await?;
             if others.waiting.is_empty() || is_over {
-                // Propose a new time with each attempt: an earlier proposal could be over before the others read it.
+                // Propose a new time on each attempt: an earlier proposal could be in the past before the others read
+                // it.
                 let margin = store.margin(plan.count);
                 let start = others.start(plan, runner, now_us() + us(margin));
                 match store.propose(&start, margin / 2).await? {
-                    // Read the accepted start in the next round of the loop.
+                    // Read the accepted start time in the next iteration.
                     Proposed::Written | Proposed::Another => continue,
                     Proposed::Unheard => {}
                 }
@@ -106,9 +107,10 @@ async fn wait(store: &Store, plan: &Plan, runner: u32) -> Result<Start, MeetErro
     }
 }
 
-/// When a runner begins to lead. The first one leads at once, and each further one after those before it had enough
-/// time. In a large group, the last runners would never lead in this way. So after the ready timeout they take turns in
-/// classes, each twice as large as the one before, while runners still wait for a start.
+/// Returns the delay after which a runner starts acting as leader. The first runner leads immediately, and each further
+/// runner after its predecessors have had enough time. In a large group, the last runners would never get to lead this
+/// way. So after the ready timeout they take over in tiers, each twice as large as the previous tier, while runners are
+/// still waiting for a start time.
 fn leads_after(plan: &Plan, runner: u32, poll: Duration, patience: Duration) -> Duration {
     if runner == 0 {
         return Duration::ZERO;
@@ -131,7 +133,7 @@ fn in_time(start: Start, now_us: u64, margin: Duration) -> Result<Start, MeetErr
     }
 }
 
-/// What the leader knows of the other runners.
+/// The leader's view of the other runners.
 struct Others {
     waiting: BTreeSet<u32>,
     dead: BTreeSet<u32>,
@@ -145,8 +147,8 @@ impl Others {
         }
     }
 
-    /// Reads the messages of runners that were not ready yet. If `all` is false, stops at the first one that is not
-    /// ready, because the leader then has to wait anyway.
+    /// Reads the status of the runners that were not ready yet. Unless `check_all` is set, stops at the first runner
+    /// that is still not ready, because the leader then has to wait anyway.
     async fn look(&mut self, store: &Store, all: bool) -> Result<(), StoreError> {
         let dead = store.dead().await?;
         self.waiting.retain(|other| !dead.contains(other));
@@ -154,7 +156,7 @@ impl Others {
         for other in self.waiting.clone() {
             let state = match store.mail(other).await {
                 Ok(mail) => mail.map(|mail| mail.state),
-                // If the message of one runner is damaged, the others should still run.
+                // A corrupt status of one runner must not keep the others from running.
                 Err(error) if error.is_of_one => {
                     tracing::warn!("runner {other} is taken as not ready: {error}");
                     None

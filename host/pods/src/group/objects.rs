@@ -1,15 +1,15 @@
-//! The objects of a group as manifests.
+//! The manifests of a group's objects.
 //!
-//! | object | why |
+//! | object | purpose |
 //! | --- | --- |
 //! | ConfigMap of the group | plan and profile; created first, so that it reserves the name |
-//! | ConfigMaps of components | those that do not come with the program, compressed, in parts |
-//! | ConfigMap of the start, and one for each runner | created here, so that runners need no right to create anything |
-//! | ServiceAccount | for this group only, unless the user names an existing one |
+//! | ConfigMaps of components | plugin components that are not built in, compressed and split into parts |
+//! | ConfigMap for the start time, and one per runner | created up front, so that runners need no `create` permission |
+//! | ServiceAccount | for this group only, unless the user names an existing service account |
 //! | Role and RoleBinding | allow runners to get and patch these ConfigMaps by name, and to get the Job |
 //! | further Roles or a ClusterRole, with bindings | permissions for the requests of the load, and nothing else |
-//! | FlowSchema | the priority of the group's requests |
-//! | Job, Indexed | runs the runners; one that fails does not stop the others, and is not restarted |
+//! | FlowSchema | the APF priority level of the group's requests |
+//! | Job, Indexed | runs the runners; a failed runner does not stop the others, and is not restarted |
 
 use std::collections::BTreeMap;
 
@@ -28,20 +28,21 @@ use crate::{
 
 /// Default namespace of runner groups, as in kperf.
 pub const NAMESPACE: &str = "runnergroups-kperf-io";
-/// Label of all objects of a group. Its value is the group's name.
+/// Label on all objects of a group. Its value is the group's name.
 pub const GROUP_LABEL: &str = "kperf-host.io/runner-group";
-/// Label of a namespace that was created for runner groups, and is deleted with the last one.
+/// Label on a namespace that was created for runner groups, and is deleted with its last group.
 pub(crate) const NAMESPACE_LABEL: &str = "kperf-host.io/runner-groups";
 /// Label that distinguishes the ConfigMaps of a group.
 pub(crate) const PART_LABEL: &str = "kperf-host.io/part";
 /// Value of [`PART_LABEL`] for the ConfigMap with the plan.
 pub(crate) const PLAN_PART: &str = "plan";
 
-/// Folder in which the group's files are mounted.
+/// Directory in which the group's files are mounted.
 pub const GROUP_FOLDER: &str = "/etc/kperf-host/group";
 const WORK_FOLDER: &str = "/var/lib/kperf-host";
 
-/// Name for objects in other namespaces and for cluster-scoped ones. It includes the group's namespace, to be unique.
+/// Returns the name for cluster-scoped objects and objects in other namespaces. It includes the group's namespace, to
+/// be unique.
 fn elsewhere(spec: &GroupSpec) -> String {
     format!("kperf-runners.{}.{}", spec.namespace, spec.name)
 }
@@ -148,8 +149,8 @@ fn mailboxes(spec: &GroupSpec) -> impl Iterator<Item = Value> {
     })
 }
 
-/// Permissions for the runners' own messages. RBAC cannot restrict `create` and `list` to certain names, so runners get
-/// neither.
+/// Permissions for the runners' own status messages and reports. RBAC cannot restrict `create` and `list` to certain
+/// names, so runners get neither.
 fn own_role(spec: &GroupSpec) -> [Value; 2] {
     let config_maps: Vec<String> = std::iter::once(start_object(&spec.name))
         .chain(runners(spec).map(|(runner, part)| report_object(&spec.name, runner, part)))
@@ -229,7 +230,7 @@ fn flow_schema(spec: &GroupSpec) -> Value {
 fn job(spec: &GroupSpec) -> Value {
     let count = spec.bundle.plan.count;
     let mut job = object(spec, "batch/v1", "Job", &spec.name);
-    // The user's labels must not replace ours: clean-up finds objects by them.
+    // The user's labels must not override ours, because the cleanup finds objects by them.
     let own = job["metadata"]["labels"].clone();
     let mut labels = json!(spec.labels);
     for (key, value) in own.as_object().into_iter().flatten() {
@@ -240,7 +241,7 @@ fn job(spec: &GroupSpec) -> Value {
         "completions": count,
         "parallelism": count,
         "completionMode": "Indexed",
-        // Do not restart failed runners: they would send their load alone.
+        // Do not restart failed runners: a restarted runner would send its load alone.
         "backoffLimitPerIndex": 0,
         "podReplacementPolicy": "Failed",
         "template": {

@@ -19,20 +19,20 @@ pub struct Plan {
     /// Base seed, from which each runner derives its own.
     pub seed: u64,
     pub description: String,
-    /// Limits for the merged result, as written by the user.
+    /// Thresholds for the merged result, as written by the user.
     pub thresholds: Vec<String>,
-    /// True if reports contain the data of single exchanges.
+    /// Whether reports include raw per-request data.
     pub raw_data: bool,
-    /// Most parts of a runner's report.
+    /// Maximum number of parts of a runner's report.
     pub report_parts: u32,
     /// How long runners that are ready wait for the others, in milliseconds.
     pub ready_timeout_ms: u64,
-    /// What plugins may request from the API server. Each runner checks this for every request.
+    /// The requests that plugins may send to the API server. Each runner checks every request against this.
     pub access: Access,
     pub(crate) profile_sha256: String,
-    /// Plugin components that are not part of the program.
+    /// Plugin components that are not built in.
     pub components: Vec<Shipped>,
-    /// Where the runners have permissions for their load. They are removed with the group.
+    /// The scope of the runners' RBAC permissions for the load. These permissions are deleted with the group.
     #[serde(default)]
     pub(crate) reach: Reach,
 }
@@ -40,7 +40,7 @@ pub struct Plan {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Reach {
     pub(crate) namespaces: BTreeSet<String>,
-    /// True if the permissions are for the whole cluster.
+    /// Whether the permissions are cluster-wide.
     pub(crate) everywhere: bool,
 }
 
@@ -86,7 +86,7 @@ impl Plan {
     }
 
     pub fn text(&self) -> String {
-        // This cannot fail, because all fields are texts, numbers or lists.
+        // This cannot fail, because all fields are strings, numbers or lists.
         serde_json::to_string_pretty(self).unwrap_or_default()
     }
 
@@ -94,7 +94,7 @@ impl Plan {
         Duration::from_millis(self.ready_timeout_ms)
     }
 
-    /// The seed of one runner. It is different for each runner, the same in each repetition, and below 2^53.
+    /// Returns the seed of one runner. It is unique per runner, reproducible, and below 2^53.
     pub fn seed_of(&self, runner: u32) -> u64 {
         // One step of SplitMix64, so that neighbouring runners have unrelated seeds.
         let offset = u64::from(runner).wrapping_mul(GOLDEN_GAMMA);

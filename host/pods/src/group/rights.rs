@@ -1,5 +1,5 @@
-//! Permissions that the user needs to create and delete a runner group. The user must also have all permissions that
-//! the runners get.
+//! The RBAC permissions that the user needs to create and delete a runner group. The user must also hold every
+//! permission that is granted to the runners.
 
 use kperf_cluster::{access::rights::Right, api::Cluster};
 
@@ -12,7 +12,7 @@ use crate::{
 
 const WHAT: &str = "a runner group";
 
-/// `everywhere` is true if the load also uses other namespaces than the group's.
+/// Returns the required permissions. `cluster_wide` is true if the load also uses namespaces other than the group's.
 pub fn required_rights(everywhere: bool) -> Vec<Right> {
     let jobs = &["create", "get", "list", "deletecollection"];
     let mut rights = vec![
@@ -31,7 +31,7 @@ pub fn required_rights(everywhere: bool) -> Vec<Right> {
     rights
 }
 
-/// Checks the user's permissions in those namespaces of the load that differ from the group's.
+/// Checks the user's permissions in the load's namespaces, other than the group's own namespace.
 pub(crate) async fn check_reach(
     cluster: &Cluster,
     namespace: &str,

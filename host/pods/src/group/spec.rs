@@ -8,24 +8,24 @@ use serde_json::{Value, json};
 use super::bundle::Bundle;
 use crate::manifest::{NamespaceError, check_namespace};
 
-/// Longest name of a group, because the names of pods begin with it.
+/// Maximum length of a group's name, which is the prefix of its pod names.
 const MAX_NAME: usize = 40;
 
 #[derive(Clone, Debug)]
 pub struct GroupSpec {
-    /// Name of the Job; all other names begin with it.
+    /// Name of the Job, and prefix of all other object names.
     pub name: String,
     /// The group's namespace; created if it does not exist.
     pub namespace: String,
     pub run: RunId,
     /// Container image with `kperf-host`.
     pub image: String,
-    /// `Always`, `IfNotPresent` or `Never`; empty = the cluster's default.
+    /// `Always`, `IfNotPresent` or `Never`; empty selects the cluster's default.
     pub image_pull_policy: String,
     pub bundle: Bundle,
     /// Permissions that the runners need for their requests.
     pub grants: Vec<Grant>,
-    /// An existing service account, whose permissions the user manages; none = create one for this group.
+    /// An existing service account, whose permissions the user manages; `None` creates one for this group.
     pub service_account: Option<String>,
     /// Owner of the group's objects. When it is deleted, they are deleted too.
     pub owner: Option<Owner>,
@@ -33,7 +33,7 @@ pub struct GroupSpec {
     pub affinity: Vec<(String, Vec<String>)>,
     /// Tolerations as in a pod's manifest.
     pub tolerations: Vec<Value>,
-    /// Resource requests and limits as in a container's manifest; null = none.
+    /// Resource requests and limits as in a container's manifest; null sets none.
     pub resources: Value,
     /// Additional labels for the Job and its pods.
     pub labels: BTreeMap<String, String>,
@@ -42,7 +42,7 @@ pub struct GroupSpec {
     pub verbosity: u32,
 }
 
-/// Invalid settings, or settings that contradict each other.
+/// Invalid or contradictory settings.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     #[error(

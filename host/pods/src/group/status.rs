@@ -1,4 +1,4 @@
-//! Reports the progress of groups, from their Jobs and the messages of their runners.
+//! Reports the progress of groups, based on their Jobs and the status messages of their runners.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,16 +49,16 @@ pub struct Status {
     pub at_work: u32,
     /// Number of runners with a report.
     pub reported: u32,
-    /// Number of runners that ended successfully.
+    /// Number of runners that exited successfully.
     pub succeeded: u32,
     pub failed: u32,
     pub state: State,
-    /// Start time of the Job (RFC 3339); none if it has not started.
+    /// Start time of the Job (RFC 3339); `None` if it has not started.
     pub start: Option<String>,
 }
 
 impl Status {
-    /// `states` maps the state in a runner's last message to the runners with that state.
+    /// `states` maps each state to the runners whose latest status message has that state.
     fn of(job: &Value, states: &BTreeMap<String, BTreeSet<u32>>) -> Self {
         let number = |value: &Value| u32::try_from(value.as_u64().unwrap_or(0)).unwrap_or(0);
         let labels = &job["metadata"]["labels"];
@@ -91,7 +91,7 @@ impl Status {
     }
 }
 
-/// The status of one group, or of all groups in a namespace, sorted by name.
+/// Returns the status of one group, or of all groups in a namespace, sorted by name.
 pub async fn statuses(
     cluster: &Cluster,
     namespace: &str,

@@ -1,4 +1,4 @@
-//! Waits for the end of a group's runners, and tells the user what keeps its pods from running.
+//! Waits for a group's runners to finish, and reports problems that keep its pods from running.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -21,17 +21,17 @@ use crate::{
     store::{ClusterStore, StoreError},
 };
 
-/// Pause between two checks of a group.
+/// Minimum interval between polls of a group.
 const POLL: Duration = Duration::from_millis(500);
-/// A check lists an object of each runner, on the server that is being measured. So large groups are checked less often.
+/// Each poll lists one object per runner on the server under test, so large groups are polled less often.
 const POLL_PER_RUNNER: Duration = Duration::from_millis(5);
-/// Pause between two reads of events, while a Job has no pods.
+/// Interval between reads of events while a Job has no pods.
 const EVENTS: Duration = Duration::from_secs(5);
-/// Time after the start from which no runner can join any more, even if its clock is wrong.
+/// Time after the start beyond which no runner can join, even with a skewed clock.
 const TOO_LATE: Duration = Duration::from_secs(5);
 
-/// Waits until all runners of a group have ended or reported. Runners that missed the start are ignored, as they no
-/// longer run, and may never have had a pod. `within` is the time limit; none = no limit. `say` is called with each
+/// Waits until all runners of a group have exited or reported. Runners that missed the start are ignored: they will not
+/// run, and may never have had a pod. A `timeout` of `None` waits indefinitely. `on_progress` is called with each
 /// change, and with problems that keep pods from running.
 pub async fn finished(
     cluster: &Cluster,
@@ -91,7 +91,7 @@ pub async fn finished(
     Err(LaunchError::Stopped)
 }
 
-/// Waits for a server that is away.
+/// Fetches the status of a group, retrying while the API server is unreachable.
 async fn status(
     cluster: &Cluster,
     namespace: &str,
@@ -129,8 +129,8 @@ pub(super) async fn pods(
     list(cluster, ("v1", "Pod"), &scope.fields(field_selector), &what).await
 }
 
-/// The latest event about a pod that the Job could not create. None if events cannot be read, as they only explain a
-/// problem.
+/// Returns the latest event about a pod that the Job could not create. Returns `None` if events cannot be read, because
+/// they are only diagnostic.
 async fn why_not_made(cluster: &Cluster, namespace: &str, group: &str) -> Option<String> {
     let of_job = format!("involvedObject.kind=Job,involvedObject.name={group},reason=FailedCreate");
     let scope = Scope::namespace(namespace).fields(of_job);

@@ -1,8 +1,8 @@
-//! Starts a network benchmark, waits for its results, and removes it.
+//! Launches a network benchmark, waits for its results, and cleans up.
 //!
-//! When the wait ends for any reason, the orchestrator's pod is deleted first. It then stores its results within its
-//! grace period. The benchmark continues while the API server is unavailable. If there may be results in the cluster
-//! that could not be read, nothing is removed.
+//! When the wait ends for any reason, the orchestrator's pod is deleted first, so that it stores its results within its
+//! grace period. The benchmark continues while the API server is unavailable. If the cluster may hold results that
+//! could not be read, nothing is deleted.
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
@@ -28,11 +28,11 @@ use crate::{
     store::{ClusterStore, Store, StoreError},
 };
 
-/// Pause between two checks of pods and results.
+/// Interval between polls of the pods and the results.
 const POLL: Duration = Duration::from_secs(1);
-/// Pause between two checks of an orchestrator that is about to end.
+/// Interval between polls of a terminating orchestrator.
 const SHORT_POLL: Duration = Duration::from_millis(250);
-/// Time limit for removing all objects, in addition to the timeout of the run.
+/// Timeout for deleting all objects, in addition to the timeout of the run.
 const CLEAN_UP: Duration = Duration::from_secs(60);
 
 /// Progress to show to the user.
@@ -45,29 +45,29 @@ pub enum Event<'a> {
     Trouble(&'a Trouble),
     /// A message from the orchestrator.
     Orchestrator(&'a str),
-    /// The API server does not answer, and is asked again; reported once for each outage.
+    /// The API server is unavailable, and requests are retried; reported once per outage.
     Silent(&'a str),
-    /// The orchestrator was asked to end and store its results.
+    /// The orchestrator is being terminated, so that it stores its results.
     HandingOver,
     Cleaning,
 }
 
 #[derive(Debug)]
 pub struct Launched {
-    /// The orchestrator's last message.
+    /// The orchestrator's final status.
     pub outcome: Result<Mail, LaunchError>,
     /// The results file. It may exist even if the outcome is an error, and then covers only some tasks.
     pub results: Option<Vec<u8>>,
-    /// Why results could not be read that are, or may be, in the cluster. In this case nothing is removed.
+    /// The error from reading results that are, or may be, in the cluster. If set, nothing is deleted.
     pub unread: Option<StoreError>,
     pub clean: CleanReport,
 }
 
-/// Starts a benchmark, waits for its results, and always removes it.
+/// Launches a benchmark, waits for its results, and cleans up.
 ///
-/// `stop` ends the wait: the orchestrator stores what it has, and the removal begins. Aborting also ends these steps;
-/// the remaining objects can be found by the run's label. Takes at most the run's deadline, four times its timeout, and
-/// two minutes.
+/// `stop` ends the wait: the orchestrator stores its partial results, and the cleanup starts. An abort also cancels
+/// these steps; the leftover objects can be found by the run's label. Takes at most the run's deadline, plus four times
+/// its timeout, plus two minutes.
 pub async fn launch(
     cluster: &Cluster,
     spec: &LaunchSpec,
@@ -91,7 +91,7 @@ pub async fn launch(
         let store = ClusterStore::new(cluster.clone(), &spec.namespace, STORE_NAME, stop);
         Store::Cluster(store)
     };
-    // The second store ignores a stop, since the results are still read after it.
+    // The second store ignores `stop`, because the results are still read after a stop.
     let (store, last_store) = (store(stop.clone()), store(Stop::new()));
     launched.outcome = tokio::select! {
         biased;
@@ -119,7 +119,7 @@ pub async fn launch(
                 Ok(read) => launched.results = Some(read),
                 // If the results were deleted in the meantime, there is nothing to keep for a later attempt.
                 Err(error) if spec.keep || error.is_gone => {
-                    // Keep the first error, which explains more.
+                    // Keep the first error, which is more informative.
                     if launched.outcome.is_ok() {
                         launched.outcome = Err(error.into());
                     }
@@ -149,7 +149,7 @@ pub async fn launch(
 
 fn session(cluster: &Cluster, spec: &LaunchSpec, stop: &Stop) -> Result<Arc<Session>, LaunchError> {
     spec.check()?;
-    // The only possible error here is an invalid name of the namespace.
+    // The only possible error here is an invalid namespace name.
     let grants = rights::session_grants(&spec.namespace)
         .map_err(|_| SpecError::Namespace(NamespaceError(spec.namespace.clone())))?;
     Ok(Arc::new(Session::new(
@@ -161,8 +161,8 @@ fn session(cluster: &Cluster, spec: &LaunchSpec, stop: &Stop) -> Result<Arc<Sess
     )))
 }
 
-/// Ends the orchestrator and waits for its last message. None if there is no orchestrator, or if it left no such
-/// message.
+/// Terminates the orchestrator and waits for its final status. Returns `None` if there is no orchestrator, or if it
+/// posted no final status.
 async fn hand_over(
     session: &Session,
     store: &Store,
@@ -178,7 +178,7 @@ async fn hand_over(
     };
     progress(Event::HandingOver);
     let asking = || StoreError::api("asking the orchestrator for what it has");
-    // After a stop, the session refuses requests, so use the cluster directly.
+    // After a stop, the session rejects requests, so use the cluster directly.
     let (cluster, never) = (session.cluster(), Stop::new());
     let options = DeleteOptions::default();
     let ended = patiently(&never, || {
@@ -186,7 +186,7 @@ async fn hand_over(
     })
     .await;
     match ended {
-        // If the orchestrator is already gone, it may still have left its last message.
+        // If the orchestrator is already gone, it may still have posted its final status.
         Err(failure) if failure.code != Code::NotFound => return Err(asking()(failure)),
         _ => {}
     }
@@ -205,7 +205,7 @@ async fn hand_over(
             .await
             .map_err(asking())?;
         if left.is_empty() {
-            // The last message may have arrived between the two requests, so look again.
+            // The final status may have arrived between the two requests, so read it again.
             return last_words().await;
         }
         if Instant::now() > until {
@@ -237,7 +237,7 @@ async fn wait(
     progress: &(dyn Fn(Event<'_>) + Sync),
 ) -> Result<Mail, LaunchError> {
     let begun = Instant::now();
-    // Includes the start of the pods, the registration of workers, all tasks, and the last message.
+    // Covers pod startup, worker registration, all tasks, and the final status.
     let longest = spec.deadline + spec.timeout * 3;
     let mut watch = Watch::default();
     let mut silence: Option<String> = None;
@@ -245,7 +245,8 @@ async fn wait(
         match answered(watch.look(session, store, spec, progress).await)? {
             Answer::Last(said) => return Ok(said),
             Answer::More => silence = None,
-            // The orchestrator does not need the API server to go on, and keeps its results until the server answers.
+            // The orchestrator does not need the API server to continue, and keeps its results until the server is
+            // back.
             Answer::None(why) => {
                 if silence.is_none() {
                     progress(Event::Silent(&why));
@@ -271,11 +272,11 @@ async fn wait(
 
 #[derive(Debug, PartialEq, Eq)]
 enum Answer {
-    /// The last message of the orchestrator.
+    /// The orchestrator posted its final status.
     Last(Mail),
     /// The benchmark is still running.
     More,
-    /// The server did not answer, for a reason that may be temporary.
+    /// The request failed for a reason that may be transient.
     None(String),
 }
 
@@ -300,7 +301,7 @@ struct Watch {
 }
 
 impl Watch {
-    /// Checks the benchmark once. Returns the orchestrator's last message if it has arrived.
+    /// Polls the benchmark once. Returns the orchestrator's final status if it has been posted.
     async fn look(
         &mut self,
         session: &Session,
@@ -322,8 +323,8 @@ impl Watch {
             .list("v1", "Pod", &scope)
             .await
             .map_err(LaunchError::api("looking at the pods"))?;
-        // The last message may have arrived after it was checked above, and before the pods were listed. So the
-        // orchestrator must be missing in two checks.
+        // The final status may have arrived after it was read above and before the pods were listed, so the
+        // orchestrator must be missing in two consecutive polls.
         if self.is_gone {
             return Err(LaunchError::Pods(vec![format!(
                 "{ORCHESTRATOR} is gone, and has handed over nothing"
@@ -346,13 +347,13 @@ impl Watch {
     }
 }
 
-/// Pods that do not run, with the reason, and since when.
+/// The pods that are not running, each with its problem and the instant since which it has not been running.
 #[derive(Debug, Default)]
 struct Troubles(BTreeMap<String, (Trouble, Instant)>);
 
 impl Troubles {
-    /// Updates the list and returns new problems. If the reason changes, the pod still counts as not running since the
-    /// first one.
+    /// Replaces the list and returns the new problems. If a pod's reason changes, its timer keeps running from the
+    /// first problem.
     fn look(&mut self, found: Vec<Trouble>, now: Instant) -> Vec<Trouble> {
         self.0
             .retain(|pod, _| found.iter().any(|trouble| trouble.pod == *pod));
@@ -368,9 +369,9 @@ impl Troubles {
         new
     }
 
-    /// Returns the reasons if the benchmark cannot succeed any more: for longer than `patience`, the orchestrator has
-    /// not run, or no network has had two running workers. `workers` contains the prefix of the workers' names and
-    /// their number, for each network.
+    /// Returns the reasons if the benchmark can no longer succeed: for at least `timeout`, the orchestrator has not
+    /// been running, or no network has had two running workers. `workers` holds the name prefix and the number of
+    /// workers for each network.
     fn hopeless(
         &self,
         workers: &[(&str, usize)],

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::{create::list, error::LaunchError};
 
 const ZONE: &str = "topology.kubernetes.io/zone";
-/// Most nodes named in a message.
+/// Maximum number of nodes listed in an error message.
 const MAX_NAMED: usize = 10;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,8 @@ pub struct NodeChoice {
     pub left_out: Vec<LeftOut>,
 }
 
-/// Selects nodes by a label selector; empty = all nodes. Call [`NodeChoice::enough`] afterwards.
+/// Selects nodes by a label selector; an empty selector matches all nodes. Call [`NodeSelection::require_at_least`]
+/// afterwards.
 pub async fn find_nodes(
     cluster: &Cluster,
     selector: &str,
@@ -45,7 +46,7 @@ pub async fn find_nodes(
     Ok(choose(&found, tolerations))
 }
 
-/// `nodes` are Node objects from the API; `tolerations` are those of the pods.
+/// Splits Node objects into usable and excluded nodes. `tolerations` are the tolerations of the pods.
 pub fn choose(nodes: &[Value], tolerations: &[Value]) -> NodeChoice {
     let mut choice = NodeChoice::default();
     for node in nodes {
@@ -64,7 +65,8 @@ pub fn choose(nodes: &[Value], tolerations: &[Value]) -> NodeChoice {
 }
 
 impl NodeChoice {
-    /// Fails if there are fewer than `least` nodes. `selector` is the one given to [`find_nodes`], for the message.
+    /// Fails if there are fewer than `min_nodes` nodes. `selector` is the selector passed to [`find_nodes`], for the
+    /// message.
     pub fn enough(&self, least: usize, selector: &str) -> Result<(), LaunchError> {
         if self.nodes.len() >= least {
             return Ok(());
@@ -125,7 +127,7 @@ fn unusable(node: &Value, tolerations: &[Value]) -> Option<String> {
         })
 }
 
-/// True if a toleration matches a taint, by the same rules as in the scheduler.
+/// Returns whether a toleration matches a taint, by the scheduler's rules.
 fn tolerates(toleration: &Value, taint: &Value) -> bool {
     let (key, effect) = (text_of(&toleration["key"]), text_of(&toleration["effect"]));
     let exists = toleration["operator"] == "Exists";

@@ -1,15 +1,15 @@
-//! The objects of a network benchmark as manifests.
+//! The manifests of a network benchmark's objects.
 //!
-//! | object | why |
+//! | object | purpose |
 //! | --- | --- |
-//! | Namespace | contains everything, and is deleted with it; has the level `restricted`, unless sidecars or the nodes' network are used |
+//! | Namespace | contains all other objects, which are deleted with it; has the Pod Security level `restricted`, unless sidecars or the host network are used |
 //! | ServiceAccounts of orchestrator and workers | workers get no token at all |
-//! | Role and RoleBinding of the orchestrator | `patch` of the ConfigMaps for results, by name; nothing else |
+//! | Role and RoleBinding of the orchestrator | `patch` on the result ConfigMaps, by name; nothing else |
 //! | Secrets of orchestrator and workers | certificates; each side gets only its own key |
 //! | ConfigMap | the benchmark's configuration, and its plugin |
-//! | ConfigMaps for results, empty | created here, so that pods need no right to create anything |
-//! | Service of the orchestrator, headless | the name by which workers reach it |
-//! | Services of workers | only if the tool's ports are known beforehand |
+//! | ConfigMaps for results, empty | created up front, so that pods need no `create` permission |
+//! | Service of the orchestrator, headless | the DNS name at which workers reach the orchestrator |
+//! | Services of workers | only if the tool's ports are known in advance |
 //! | Pod of the orchestrator, Pods of workers on each node | without a controller: the orchestrator handles lost workers |
 
 use std::{collections::BTreeMap, time::Duration};
@@ -28,14 +28,14 @@ use crate::{
 
 /// Name of the [`crate::Store`] for messages of the orchestrator.
 pub const STORE_NAME: &str = "kperf-net";
-/// Most parts of the results: about 22 MB compressed, which is about 200 MB of output from tools.
+/// Maximum number of parts of the results: about 22 MB compressed, or about 200 MB of tool output.
 pub const REPORT_PARTS: u32 = 32;
 
 /// Name of the orchestrator's pod, service account, Secret and Service.
 pub(crate) const ORCHESTRATOR: &str = "kperf-orchestrator";
 /// Name of the workers' service account and Secret, and prefix of the names of their pods.
 const WORKER: &str = "kperf-worker";
-/// Prefix of the names of workers that run in their node's network.
+/// Name prefix of the workers that run on the host network.
 const HOST_WORKER: &str = "kperf-host-worker";
 const CONFIG: &str = "kperf-config";
 const CONFIG_FILE: &str = "config.yaml";
@@ -46,7 +46,7 @@ const WORKER_LABEL: &str = "kperf-host.io/worker";
 const TLS_FOLDER: &str = "/etc/kperf-host/tls";
 const CONFIG_FOLDER: &str = "/etc/kperf-host/config";
 const STATE_FOLDER: &str = "/var/lib/kperf-host";
-/// All objects of a run, beginning with the namespace.
+/// Returns all objects of a run, starting with the namespace.
 pub fn objects(spec: &LaunchSpec) -> Vec<Value> {
     let mut objects = vec![namespace(spec)];
     for name in [ORCHESTRATOR, WORKER] {
@@ -77,7 +77,7 @@ fn report_names() -> impl Iterator<Item = String> {
 pub struct PlannedWorker {
     pub name: String,
     pub node: ChosenNode,
-    /// Network paths to the worker. The first is the one with its own address.
+    /// Network paths to the worker. The first path uses the worker's own address.
     pub paths: Vec<TaskPath>,
 }
 
@@ -87,7 +87,7 @@ impl PlannedWorker {
     }
 }
 
-/// The workers of a run. The pod network and the nodes' network have separate workers, which share no path.
+/// Returns the workers of a run. The pod network and the host network have separate workers, which share no path.
 pub fn planned_workers(spec: &LaunchSpec) -> Vec<PlannedWorker> {
     let mut pod_paths = vec![TaskPath::Pod];
     if spec.paths.contains(&TaskPath::Service) {
@@ -98,7 +98,7 @@ pub fn planned_workers(spec: &LaunchSpec) -> Vec<PlannedWorker> {
     let hosts = hosts.then_some((HOST_WORKER, vec![TaskPath::Host]));
     let mut planned = Vec::new();
     for (prefix, paths) in pods.into_iter().chain(hosts) {
-        // Go through all nodes for the first workers, then again for the second ones.
+        // Assign the workers to the nodes round-robin.
         let nodes = spec.nodes.iter().cycle().take(spec.workers_of_network());
         planned.extend(nodes.enumerate().map(|(index, node)| PlannedWorker {
             name: format!("{prefix}-{index}"),
@@ -125,8 +125,7 @@ fn object(spec: &LaunchSpec, kind: &str, name: &str) -> Value {
 
 fn namespace(spec: &LaunchSpec) -> Value {
     let mut object = manifest::object(&spec.run, "v1", "Namespace", None, &spec.namespace);
-    // The level `restricted` forbids Istio's containers, which change the pod's network, and pods in their node's
-    // network.
+    // The level `restricted` forbids Istio's containers, which change the pod's network, and host network pods.
     let level = if spec.inject || spec.has_host_network() {
         "privileged"
     } else {
@@ -194,7 +193,7 @@ fn orchestrator_service(spec: &LaunchSpec) -> Value {
     let mut object = object(spec, "Service", ORCHESTRATOR);
     object["spec"] = json!({
         "clusterIP": "None",
-        // Workers retry until the orchestrator answers, so its address can be published before it is ready.
+        // Workers retry until the orchestrator responds, so its address can be published before it is ready.
         "publishNotReadyAddresses": true,
         "selector": {ROLE_LABEL: "orchestrator"},
         // The prefix `tcp` keeps sidecars from interpreting the encrypted gRPC traffic.
@@ -255,7 +254,7 @@ fn orchestrator(spec: &LaunchSpec) -> Value {
             source: json!({"configMap": {"name": CONFIG}}),
             is_writable: false,
         },
-        // This volume survives a restart of the container, so that the run continues where it was.
+        // This volume survives a container restart, so that the run can resume.
         Folder::empty("state", STATE_FOLDER),
     ];
     let mut pod = pod(
@@ -301,7 +300,7 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
         // The zone is passed as an argument, because the downward API does not offer the labels of nodes.
         ("--zone", node.zone.clone()),
     ];
-    // The worker uses its first address to check its own server, so the first one must be its own.
+    // The worker probes its own server at its first address, so the first address must be its own.
     args.extend(paths.iter().map(|path| {
         let host = match path {
             TaskPath::Pod | TaskPath::Host => "$(POD_IP)".to_owned(),
@@ -309,8 +308,7 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
         };
         ("--address", format!("{path}={host}"))
     }));
-    // The image of the orchestrator may take long to download, so workers keep trying for the longest possible duration
-    // of a run.
+    // Pulling the orchestrator's image may be slow, so workers keep retrying for the maximum duration of a run.
     let longest = seconds(spec.deadline + spec.timeout * 3);
     args.extend([
         ("--tls", TLS_FOLDER.to_owned()),
@@ -354,7 +352,7 @@ fn worker(spec: &LaunchSpec, planned: &PlannedWorker) -> Value {
         .iter()
         .map(|port| json!({"name": port.name, "containerPort": port.port, "protocol": port.protocol}))
         .collect();
-    // Do not declare ports in the node's network, because they would be blocked for all other pods on the node.
+    // Do not declare ports on the host network, because that would reserve them against all other pods on the node.
     if !ports.is_empty() && !planned.is_in_host_network() {
         container["ports"] = json!(ports);
     }
@@ -388,7 +386,7 @@ fn pod(spec: &LaunchSpec, name: &str, inner: Pod<'_>) -> Value {
     let mut pod = object(spec, "Pod", name);
     if spec.inject {
         pod["metadata"]["labels"]["sidecar.istio.io/inject"] = json!("true");
-        // Start the program after its sidecar, because it cannot connect before.
+        // Start the program after its sidecar, because it cannot connect until the sidecar is running.
         pod["metadata"]["annotations"] = json!({
             "proxy.istio.io/config": r#"{"holdApplicationUntilProxyStarts": true}"#,
         });

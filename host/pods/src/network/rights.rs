@@ -1,4 +1,4 @@
-//! Permissions for launching a network benchmark. They are checked beforehand, and granted to the session.
+//! The RBAC permissions needed to launch a network benchmark. They are checked up front, and granted to the session.
 
 use kperf_cluster::{
     access::{

@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::nodes::ChosenNode;
 use crate::manifest::{NamespaceError, check_namespace};
 
-/// File names in [`Credentials`]. The orchestrator gets the first three, workers get the first and the last two.
+/// File names in [`Credentials`]. The orchestrator gets the first three; workers get the first and the last two.
 const CREDENTIALS: [&str; 5] = [
     "ca.pem",
     "orchestrator.pem",
@@ -17,7 +17,7 @@ const CREDENTIALS: [&str; 5] = [
     "worker.key",
 ];
 
-/// Largest plugin component: base64 makes it larger, and the ConfigMap can hold 1 MiB in all.
+/// Maximum size of a plugin component: base64 makes it larger, and the ConfigMap can hold 1 MiB in total.
 const PLUGIN_BYTES: usize = 740 << 10;
 
 /// Certificates and keys of orchestrator and workers in PEM format, by file name.
@@ -47,13 +47,13 @@ impl Credentials {
             .map(Self)
     }
 
-    /// The same files, each with `text` as its content. Used to show objects without their secrets.
+    /// Creates the same files, each with `text` as its content. Used to print objects without their secrets.
     pub fn placeholder(text: &str) -> Self {
         let file = |name| (name, text.as_bytes().to_vec());
         Self(CREDENTIALS.into_iter().map(file).collect())
     }
 
-    /// The files for one side, without the other's private key. `who` is `orchestrator` or `worker`.
+    /// Returns the files for one side, without the other side's private key. `component` is `orchestrator` or `worker`.
     pub(crate) fn of<'a>(&'a self, who: &'a str) -> impl Iterator<Item = (&'static str, &'a [u8])> {
         self.0
             .iter()
@@ -65,7 +65,7 @@ impl Credentials {
 /// A port of a tool that is known before the tool is started.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ToolPort {
-    /// At most 15 lower-case letters, digits and `-`. Begins with a protocol name that Istio recognises: `tcp-iperf3`,
+    /// At most 15 lower-case letters, digits and `-`. Starts with a protocol name that Istio recognises: `tcp-iperf3`,
     /// `http-echo`.
     pub name: String,
     pub port: u16,
@@ -76,12 +76,11 @@ pub struct ToolPort {
 /// The network path between client and server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum TaskPath {
-    /// From pod to pod by the server pod's address: measures only the pod network.
+    /// From pod to pod via the server pod's IP: measures only the pod network.
     Pod,
-    /// From pod to pod by the name of the server's Service: measures the pod network and the implementation of
-    /// Services.
+    /// From pod to pod via the name of the server's Service: measures the pod network and the Service implementation.
     Service,
-    /// Between pods in the network of their nodes, without the pod network, for comparison.
+    /// Between host network pods, bypassing the pod network, as a baseline.
     Host,
 }
 
@@ -130,7 +129,7 @@ pub struct LaunchSpec {
     pub orchestrator_image: String,
     /// Container image with `kperf-host` and the tools, for the workers.
     pub worker_image: String,
-    /// `Always`, `IfNotPresent` or `Never`; empty = the cluster's default.
+    /// `Always`, `IfNotPresent` or `Never`; empty selects the cluster's default.
     pub image_pull_policy: String,
     /// Content of the benchmark's configuration file.
     pub config: String,
@@ -140,7 +139,7 @@ pub struct LaunchSpec {
     /// measured too.
     pub workers_per_node: usize,
     pub credentials: Credentials,
-    /// Ports of the tool; empty if the tool chooses them when it runs.
+    /// Ports of the tool; empty if the tool chooses them at run time.
     pub ports: Vec<ToolPort>,
     /// Network paths to measure, at least one.
     pub paths: Vec<TaskPath>,
@@ -149,20 +148,20 @@ pub struct LaunchSpec {
     pub mesh_refused: String,
     /// Tolerations of all pods, as in a manifest.
     pub tolerations: Vec<Value>,
-    /// CPU request of a worker, as in a manifest; empty = none.
+    /// CPU request of a worker, as in a manifest; empty sets none.
     pub worker_cpu: String,
-    /// Memory request of a worker, as in a manifest; empty = none.
+    /// Memory request of a worker, as in a manifest; empty sets none.
     pub worker_memory: String,
     pub orchestrator_port: u16,
-    /// Time limit for the whole run, from the start of the orchestrator.
+    /// Maximum duration of the whole run, from the start of the orchestrator.
     pub deadline: Duration,
-    /// Time limit for each of these waits: registration of workers, start of a task, final clean-up.
+    /// Timeout for each of these waits: worker registration, start of a task, final cleanup.
     pub timeout: Duration,
-    /// True if the objects should not be removed at the end.
+    /// Whether to keep the objects at the end instead of deleting them.
     pub keep: bool,
 }
 
-/// Invalid settings, or settings that contradict each other.
+/// Invalid or contradictory settings.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     #[error(
@@ -194,7 +193,7 @@ pub enum SpecError {
 }
 
 impl LaunchSpec {
-    /// Checks all settings, including the number of nodes.
+    /// Validates all settings, including the number of nodes.
     pub fn check(&self) -> Result<(), SpecError> {
         self.check_settings()?;
         if self.workers_of_network() < 2 {
@@ -203,7 +202,7 @@ impl LaunchSpec {
         Ok(())
     }
 
-    /// Checks the settings that are known before nodes are selected.
+    /// Validates the settings that are known before nodes are selected.
     pub fn check_settings(&self) -> Result<(), SpecError> {
         let benchmark = || self.benchmark.clone();
         check_namespace(&self.namespace)?;

@@ -1,13 +1,13 @@
-//! A store of ConfigMaps. They are created before the pods. The pods' service account may get and patch them by name, but may
-//! not create, list or delete ConfigMaps.
+//! A store backed by ConfigMaps, which are created before the pods. The pods' service account may get and patch them by
+//! name, but may not create, list or delete ConfigMaps.
 //!
 //! | ConfigMap | holds |
 //! | --- | --- |
-//! | `STORE.report-N` | last message of pod N (`mail`), and the first part of its report (`gz`) |
-//! | `STORE.report-N.P` | the further parts of its report |
-//! | `STORE.start` | the start that all runners agreed on |
+//! | `STORE.report-N` | the latest status of pod N (key `mail`), and the first part of its report (key `gz`) |
+//! | `STORE.report-N.P` | the remaining parts of its report |
+//! | `STORE.start` | the start time that the runners agreed on |
 //!
-//! Names of stores have no dot, so that the ConfigMaps of two stores never have the same name.
+//! Store names contain no dot, so the ConfigMaps of two stores never have the same name.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -19,10 +19,10 @@ use serde_json::{Value, json};
 use super::{Proposed, StoreError, json_of};
 use crate::mail::{Mail, Start};
 
-/// Label with the state in a pod's last message; set on the pod's first ConfigMap.
+/// Label with the state from a pod's latest status; set on the pod's first ConfigMap.
 pub(crate) const STATE_LABEL: &str = "kperf-host.io/state";
 
-/// The clock is only compared if the answer comes within this time; otherwise the result would be too inaccurate.
+/// The clocks are only compared if the response arrives within this time; otherwise the offset would be too inaccurate.
 const CLOCK_WITHIN: Duration = Duration::from_secs(2);
 
 /// Name of the ConfigMap for one part of a pod's report.
@@ -33,7 +33,7 @@ pub(crate) fn report_object(store: &str, member: u32, part: usize) -> String {
     }
 }
 
-/// Number of the pod whose first ConfigMap has this name; none for other names.
+/// Returns the index of the pod whose first ConfigMap has this name; `None` for other names.
 pub(crate) fn member_of(store: &str, name: &str) -> Option<u32> {
     let rest = name.strip_prefix(store)?;
     rest.strip_prefix(".report-")?.parse().ok()
@@ -52,7 +52,7 @@ pub struct ClusterStore {
 }
 
 impl ClusterStore {
-    /// After `stop`, failed requests are not repeated.
+    /// Creates a store. After `stop`, failed requests are not retried.
     pub fn new(cluster: Cluster, namespace: &str, group: &str, stop: Stop) -> Self {
         Self {
             cluster,
@@ -125,7 +125,7 @@ impl ClusterStore {
         parsed(&name, &self.get(&name).await?["data"]["mail"])
     }
 
-    /// Reads a message, with the part of the report from the same ConfigMap, if there is one.
+    /// Reads a status, with the part of the report from the same ConfigMap, if there is one.
     pub(super) async fn mail_and_part(
         &self,
         runner: u32,
@@ -160,7 +160,7 @@ impl ClusterStore {
             if !object["data"]["start"].is_null() {
                 return Ok(Proposed::Another);
             }
-            // The patch includes the resource version, so it fails if another runner has already written a start.
+            // The patch includes the resourceVersion, so it fails if another runner has already written a start time.
             let patch = json!({
                 "metadata": {"resourceVersion": object["metadata"]["resourceVersion"]},
                 "data": {"start": json_of(start)},
@@ -195,7 +195,8 @@ impl ClusterStore {
         mail: &Mail,
         parts: &[Vec<u8>],
     ) -> Result<(), StoreError> {
-        // Write the first part last, together with the message. When readers see the message, all other parts exist.
+        // Write the first part last, together with the status, so that all other parts exist when readers see the
+        // status.
         for (part, bytes) in parts.iter().enumerate().skip(1) {
             let name = report_object(&self.group, runner, part);
             let patch = json!({"binaryData": {"gz": STANDARD.encode(bytes)}});
@@ -205,7 +206,7 @@ impl ClusterStore {
             .await
     }
 
-    /// Reads all parts. The first one can be passed in if it is already known.
+    /// Reads and concatenates all parts. The first part can be passed in if it has already been read.
     pub(super) async fn packed(
         &self,
         runner: u32,
@@ -229,7 +230,7 @@ pub(crate) fn indexes(text: &str) -> BTreeSet<u32> {
             let (first, last) = part.split_once('-').unwrap_or((part, part));
             let first: u32 = first.trim().parse().ok()?;
             let last: u32 = last.trim().parse().ok()?;
-            // A Job with separate failures for each index has at most 100 000 indexes.
+            // A Job with a per-index backoff limit has at most 100 000 indexes.
             Some(first..=last.min(first.saturating_add(100_000)))
         })
         .flatten()

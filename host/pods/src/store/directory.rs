@@ -1,4 +1,5 @@
-//! A store of files, for runners on one machine. Files are written atomically, so readers never see a part of one.
+//! A store backed by files, for runners on one machine. Files are written atomically, so readers never see a partial
+//! file.
 
 use std::{
     collections::BTreeSet,
@@ -20,14 +21,14 @@ pub struct DirectoryStore {
 }
 
 impl DirectoryStore {
-    /// The folder must exist.
+    /// Creates a store in `directory`, which must exist.
     pub fn new(folder: impl Into<PathBuf>) -> Self {
         Self {
             folder: folder.into(),
         }
     }
 
-    /// Records that the process of a runner has ended, so that the others do not wait for it.
+    /// Records that the process of a runner has exited, so that the others do not wait for it.
     pub fn note_dead(&self, runner: u32) -> Result<(), StoreError> {
         self.write(&dead(runner), b"")
     }

@@ -2,7 +2,7 @@ use kperf_report::{Finding, Phase, Report, Series, Threshold, counts, labels};
 
 use super::*;
 
-/// The report of a load of 100 requests. `succeeded` of them succeeded; the others failed with `class`.
+/// A report with 100 requests, of which `succeeded` succeeded and the rest failed with `class`.
 fn load(succeeded: u64, class: &str) -> Report {
     let overall = Series {
         sent: 100,
@@ -54,13 +54,13 @@ fn without_a_success_nothing_was_measured() {
         message,
         "none of 100 requests succeeded; 100 ended in answer 404"
     );
-    // The answer is the same if some requests were never sent.
+    // The result is the same if some requests were dropped.
     let mut refused = load(0, "http/401");
     refused.phases[0].counters = counts([(counter::DROPPED, 5)]);
     assert_eq!(given(refused).0, Outcome::Unreachable);
     assert_eq!(given(load(1, "http/401")).0, Outcome::Completed);
 
-    // Changes made by a benchmark are not a load.
+    // Bulk operations of a benchmark do not count as load.
     let mut changes = load(0, "http/409");
     changes.phases[0].settings = labels([("kind", "bulk")]);
     assert_eq!(given(changes).0, Outcome::Completed);
@@ -80,7 +80,7 @@ fn a_slow_load_generator_keeps_no_limit_and_misses_none() {
         assert!(!report.thresholds[0].passed);
         assert_eq!(report.thresholds[0].reason, GENERATOR_LIMIT);
     }
-    // The start-up times of pods do not depend on the load generator.
+    // Pod startup latency does not depend on the load generator.
     let mut report = load(100, "");
     report.verdict = "invalid".to_owned();
     report.thresholds = vec![Threshold {
@@ -141,12 +141,12 @@ fn the_worst_is_the_answer() {
     ] {
         assert_eq!(give(&mut report, circumstances), expected);
     }
-    // One runner lost its server, and another had a failed plugin. The plugin is the answer.
+    // One runner lost its server, and another runner's plugin failed. The plugin failure takes precedence.
     let mut both = ended("failed");
     both.phases[0].ended = "failed".to_owned();
     both.findings = vec![error(AWAY, "no connection for 300 s")];
     assert_eq!(given(both).0, Outcome::Error);
-    // The server went away during a load, and during a benchmark that failed because of it.
+    // The server became unreachable during a load, and during a benchmark that failed as a result.
     for end in ["interrupted", "failed"] {
         let mut report = ended(end);
         report.findings = vec![error(AWAY, "no connection for 300 s")];
@@ -177,7 +177,7 @@ fn saturated_generator_does_not_excuse_server_errors() {
         ("errors count == 0", "http/429", Outcome::Failed),
         ("failed <= 5", "connection/EOF", Outcome::Failed),
         ("errors ratio < 1%", TIMEOUT, Outcome::Inconclusive),
-        // The threshold holds, but the server did not get the planned load.
+        // The threshold is met, but the server did not receive the planned load.
         ("errors ratio < 50%", "http/500", Outcome::Inconclusive),
     ] {
         let mut report = load(80, class);

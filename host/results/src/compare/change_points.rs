@@ -1,13 +1,13 @@
-//! Divides a series of values where its parts differ most, with E-divisive means (Matteson and James, "A Nonparametric Approach
-//! for Multiple Change Point Analysis of Multivariate Data", 2014).
+//! Finds candidate change points in a series with E-divisive means (Matteson and James, "A Nonparametric Approach for
+//! Multiple Change Point Analysis of Multivariate Data", 2014).
 //!
-//! The division goes on down to the shortest parts, so most divisions are chance. As Apache Otava does, the caller takes away those
-//! that mean nothing.
+//! The series is split recursively down to the shortest segments, so most candidates are noise. As in Apache Otava, the
+//! caller removes the candidates that are not significant.
 
-/// Fewest values between two divisions. A single value that is different may be an accident.
+/// Minimum number of values between two change points. A single deviating value may be an outlier.
 pub(super) const FEWEST: usize = 2;
 
-/// Indices of the first value after each division, in ascending order.
+/// Returns the index of the first value after each candidate change point, in ascending order.
 pub(super) fn divide(values: &[f64]) -> Vec<usize> {
     let mut divisions = Vec::new();
     let mut parts = vec![(0, values)];
@@ -23,10 +23,11 @@ pub(super) fn divide(values: &[f64]) -> Vec<usize> {
     divisions
 }
 
-/// Where the values before differ most from those after. Only the values up to a second division are compared, as the series may
-/// return to what it was.
+/// Returns the split index with the largest divergence between the values before and after it. The right segment may
+/// end before the series does, because the series may return to its earlier level.
 fn greatest_difference(values: &[f64]) -> usize {
-    // For each length of the left part: the sums of the distances within it, and from it to the values after it.
+    // For each length of the left segment: the sum of the distances within it, and the sum of the distances to the
+    // values after it.
     let mut within = vec![0.0];
     let mut across = vec![0.0; values.len()];
     let (mut greatest, mut found) = (f64::NEG_INFINITY, FEWEST);

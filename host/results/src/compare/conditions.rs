@@ -1,4 +1,4 @@
-//! Compares the conditions of runs. If more differs than the change under test, a comparison is doubtful.
+//! Compares the conditions of runs. A comparison is unreliable if anything other than the change under test differs.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -20,17 +20,17 @@ const SETTINGS: [&str; 11] = [
     "max_retries",
     "runners",
 ];
-/// Kinds of requests with a smaller share are ignored: they may be missing by chance.
+/// Request types with a smaller share of the requests are ignored, because random selection may omit them from a run.
 const KIND_SHARE: f64 = 0.05;
-/// Most kinds of requests that are named.
+/// Maximum number of request types to list.
 const MOST_KINDS: usize = 5;
-/// Facts about the machine and the target.
+/// Environment entries that describe the machine and the target.
 const FACTS: [&str; 4] = ["target", "cores", "arch", "kernel"];
 
-/// The values of each setting or fact, before and after the change.
+/// The values of each setting or environment entry, before and after the change.
 type Conditions = BTreeMap<String, [BTreeSet<String>; 2]>;
 
-/// Findings about conditions that were not the same in all runs.
+/// Returns findings about conditions that differ between runs.
 pub(super) fn unlike(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
     let (mut settings, mut facts) = (Conditions::new(), Conditions::new());
     for (side, reports) in [before, after].into_iter().enumerate() {
@@ -83,7 +83,7 @@ pub(super) fn unlike(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
     findings
 }
 
-/// Names of the most frequent kinds of requests in a phase.
+/// Names of the frequent request types in a phase.
 fn requests(load: &Phase) -> String {
     let least = load.overall.sent as f64 * KIND_SHARE;
     let kinds = load.series.iter().filter(|kind| kind.sent as f64 >= least);
@@ -92,7 +92,8 @@ fn requests(load: &Phase) -> String {
     names.join(", ")
 }
 
-/// A finding if all runs of one side were made before those of the other, because the load on a machine changes over the hours.
+/// Returns a finding if all runs of one side precede all runs of the other, because the background load of a machine
+/// drifts over time.
 pub(super) fn not_in_turns(before: &[&Report], after: &[&Report]) -> Option<Finding> {
     let starts = |reports: &[&Report]| -> Vec<u64> {
         reports.iter().map(|report| report.start_unix_us).collect()

@@ -1,7 +1,7 @@
-//! Finds the runs in which numbers became worse or better, in a series such as the runs of each night.
+//! Detects regressions and improvements in a series of runs, such as nightly runs.
 //!
 //! ```text
-//! reports → courses: each number over the runs → change points: where it may have changed → judge: is that more than chance?
+//! reports → one series per metric → candidate change points → significance test → trends
 //! ```
 
 mod shown;
@@ -19,44 +19,44 @@ use super::{
     runs, tolerance,
 };
 
-/// If a number did not change, so many of the newest runs are compared with those before.
+/// If a metric has no change point, this many of the most recent runs are compared with the earlier runs.
 const NEWEST: usize = 5;
-/// Most changes whose conditions are looked at.
+/// Maximum number of change points at which the run conditions are compared.
 const MOST_CHANGES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct History {
     pub given: usize,
-    /// The runs that were compared, in the order of their starts.
+    /// The runs that were compared, ordered by start time.
     pub runs: Vec<Run>,
-    /// False if the newest runs were left out, so that nothing is known about the present.
+    /// False if the most recent runs were excluded, so that the current state is unknown.
     pub is_current: bool,
-    /// Numbers that are worse since their last change come first. Of these, and of the others, the one of all times together
-    /// comes first, and then the newest change.
+    /// Metrics whose last change is a regression come first. Within each group the overall latency comes first,
+    /// followed by the other metrics, most recent change first.
     pub courses: Vec<Course>,
-    /// Runs that were left out, and what else changed.
+    /// Excluded runs, and run conditions that changed.
     pub findings: Vec<Finding>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Run {
     pub name: String,
-    /// When the run began, as RFC 3339.
+    /// Start time in RFC 3339 format.
     pub start: String,
 }
 
-/// A number over all runs.
+/// One metric over all runs.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Course {
-    /// The value in each run, in the measure's unit; none if a run does not have it.
+    /// The value in each run, in the measure's unit; `None` for runs without the metric.
     pub values: Vec<Option<f64>>,
-    /// In the order of the runs. The last improvements are left out if the number is still worse than before a change.
+    /// In run order. Trailing improvements are omitted if the metric has not recovered from an earlier regression.
     pub changes: Vec<Change>,
-    /// The last change. Without one, the newest runs beside those before.
+    /// The last change or, if there is none, the comparison of the most recent runs with the earlier runs.
     pub last: Row,
 }
 
-/// A number before and after a run.
+/// A change point: one metric before and after a run.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Change {
     /// Index of the first run after the change.
@@ -64,8 +64,8 @@ pub struct Change {
     pub row: Row,
 }
 
-/// Finds the runs in which a number changed. It leaves out the same runs as [`compare`](super::compare()), but one without any
-/// successful request says that all failed.
+/// Detects change points. Excludes the same runs as [`compare`](super::compare()), except that a run without a
+/// successful request is included, with all of its requests counted as failed.
 pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
     let mut kept = runs::usable(reports);
     kept.extend(runs::without_success(reports));
@@ -107,18 +107,18 @@ impl Run {
 }
 
 impl Course {
-    /// True if the number is worse since its last change.
+    /// True if the last change of the metric is a regression.
     pub fn is_worse(&self) -> bool {
         self.last.is_worse()
     }
 
-    /// True if a person should see the number although there may be hundreds.
+    /// True if the metric should be displayed even if there are hundreds of metrics.
     pub fn is_shown(&self) -> bool {
         !self.changes.is_empty() || self.last.measure == Measure::Together
     }
 }
 
-/// Main numbers that the newest runs do not have any more, and that not all runs before had.
+/// Returns a finding about primary metrics that the most recent runs lack and that only some earlier runs had.
 fn gone(known: &[Values], runs: usize) -> Option<Finding> {
     let gone = known.iter();
     let gone = gone.filter(|one| one.is_first && !one.is_judged(runs));
@@ -133,7 +133,7 @@ fn gone(known: &[Values], runs: usize) -> Option<Finding> {
     })
 }
 
-/// Findings about the runs' surroundings that changed together with the numbers, such as the kernel.
+/// Returns findings about run conditions, such as the kernel, that changed at the same time as a metric.
 fn also_changed(runs: &[&Report], courses: &[Course]) -> Vec<Finding> {
     let changes = courses.iter().filter_map(|course| course.changes.last());
     let mut changes: Vec<usize> = changes.map(|change| change.run).collect();
@@ -155,7 +155,7 @@ fn also_changed(runs: &[&Report], courses: &[Course]) -> Vec<Finding> {
     findings.collect()
 }
 
-/// The numbers of all runs, as far as enough runs have them.
+/// Collects the series of all metrics that occur in enough runs.
 fn gather(runs: &[&Report]) -> Vec<Values> {
     let mut known: Vec<Values> = Vec::new();
     for (run, report) in runs.iter().enumerate() {
@@ -179,12 +179,12 @@ fn gather(runs: &[&Report]) -> Vec<Values> {
             }
         }
     }
-    // Without two runs on each side of a division, nothing can be said.
+    // A change point needs at least two runs on each side.
     known.retain(|one| one.values.len() >= 2 * FEWEST);
     known
 }
 
-/// All numbers that are judged, and whether requests were sent too late to know if one of them changed.
+/// Returns the trends of all evaluated metrics, and whether send lag may have masked a change in any of them.
 fn courses(known: &[Values], runs: usize, tolerances: &[Tolerance]) -> (Vec<Course>, bool) {
     let known: Vec<&Values> = known.iter().filter(|one| one.is_judged(runs)).collect();
     let all = all_times(&known);
@@ -202,7 +202,7 @@ fn courses(known: &[Values], runs: usize, tolerances: &[Tolerance]) -> (Vec<Cour
     (courses, is_open)
 }
 
-/// One number in all runs that have it.
+/// One metric in all runs that have it.
 struct Values {
     name: String,
     measure: Measure,
@@ -218,7 +218,8 @@ struct Value {
     late: f64,
 }
 
-/// Mean of the main times of each run. Only times that the same runs have are included, up to the newest.
+/// The overall latency: the mean of the primary latency metrics of each run. Includes only metrics that occur in the
+/// same set of runs, choosing the set that extends to the most recent run.
 fn all_times(known: &[&Values]) -> Option<Values> {
     let times = known.iter().filter(|one| {
         let is_time = matches!(one.measure, Measure::P50 | Measure::P99);
@@ -253,24 +254,24 @@ impl Values {
         self.values.iter().map(|value| value.run).collect()
     }
 
-    /// True if one of the newest runs has the number, or if it is gone.
+    /// True if one of the most recent runs has the metric, or if the metric counts as missing.
     fn is_judged(&self, runs: usize) -> bool {
         let last = self.values.last();
         let is_current = last.is_some_and(|value| value.run + NEWEST >= runs);
         is_current || self.gone_since(runs).is_some()
     }
 
-    /// The first run without a main number that all runs before have, if the newest runs do not have it either.
+    /// For a primary metric that all runs had until it disappeared for good, returns the first run without it.
     fn gone_since(&self, runs: usize) -> Option<usize> {
         let since = self.values.last()?.run + 1;
         let is_gone = self.is_first && since == self.values.len() && since + FEWEST <= runs;
         is_gone.then_some(since)
     }
 
-    /// Also returns true if requests were sent too late to know whether the number changed.
+    /// Returns the trend, and whether send lag may have masked a change.
     fn course(&self, runs: usize, risk: f64, tolerance: Option<f64>) -> Option<(Course, bool)> {
         let count = self.values.len();
-        // A change may be anywhere, which makes a difference by chance more likely.
+        // Every position is a possible change point, so correct for multiple comparisons.
         let risk = risk / count as f64;
         let (mut divisions, is_late) = self.changes(risk, tolerance);
         let row = |before: Samples, after: Samples| {
@@ -301,7 +302,7 @@ impl Values {
             })
         });
         let mut changes: Vec<Change> = changes.collect();
-        // A number that became only somewhat better is still worse than before the change that made it worse.
+        // After a partial recovery, the metric is still worse than before the regression.
         let newest = divisions.last().copied().unwrap_or(0);
         let still_worse = (0..changes.len()).rev().find_map(|at| {
             let change = changes.get(at).filter(|change| change.row.is_worse())?;
@@ -333,8 +334,9 @@ impl Values {
         Some((course, is_late))
     }
 
-    /// Indices of the first value after each change. Begins with many divisions, and takes away the one with the smallest
-    /// difference until all are changes.
+    /// Returns the index of the first value after each change point, and whether send lag may have masked a change.
+    /// Starts with all candidates, and repeatedly removes the weakest insignificant candidate until only significant
+    /// ones remain.
     fn changes(&self, risk: f64, tolerance: Option<f64>) -> (Vec<usize>, bool) {
         let scaled: Vec<f64> = self.values.iter().map(|value| value.scaled).collect();
         let mut ends = with_ends(&divide(&scaled), self.values.len());
@@ -357,7 +359,7 @@ impl Values {
             is_late |= division.is_late;
             all.remove(least);
             ends.remove(least + 1);
-            // The parts on both sides have become one, which the divisions beside it are judged by.
+            // Two segments were merged, so test the adjacent splits again.
             for beside in [least.checked_sub(1), Some(least)].into_iter().flatten() {
                 let new = ends.get(beside..beside + 3).and_then(judged);
                 if let Some((division, new)) = all.get_mut(beside).zip(new) {

@@ -1,27 +1,27 @@
-//! Decides whether a number got worse, from its values in several runs.
+//! Tests whether a metric changed significantly, with a t-test on its values in several runs.
 
 use super::{Measure, Verdict};
 use crate::statistics::{share_above, student_t, welch};
 
-/// Without a tolerance, numbers count as the same if the difference is certainly no larger than this.
+/// Without a tolerance, a metric counts as equivalent if its confidence interval lies within this relative change.
 const SAME: f64 = 0.05;
-/// Smaller changes are ignored, even if they are certain.
+/// Smaller relative changes are ignored, even if they are significant.
 const NOTHING: f64 = 0.01;
-/// The part of the distribution outside the 95 % interval, on each side.
+/// Probability in each tail outside the 95 % confidence interval.
 const OUTSIDE: f64 = 0.025;
-/// Recommended number of runs on each side for users who made only one.
+/// Number of runs per side to recommend if there is only one.
 const ADVISED: usize = 5;
-/// Never recommend more runs on each side than this, as they would take too long.
+/// Maximum number of runs per side to recommend; more would take too long.
 const MOST_RUNS: usize = 100;
 
-/// The values of one number, one per run, on the measure's scale.
+/// The values of one metric, one per run, on the measure's scale.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Samples {
     values: Vec<f64>,
-    /// Smallest standard deviation to assume. With few requests, the share that failed depends on chance even if all runs
+    /// Lower bound of the standard deviation. With few requests, the error ratio has a sampling error even if all runs
     /// agree.
     deviation: f64,
-    /// The true value may be better than the mean by this much, because requests were sent late.
+    /// Maximum bias caused by send lag: the true value may be better than the mean by this much.
     late: f64,
 }
 
@@ -32,7 +32,7 @@ impl Samples {
         self.deviation = self.deviation.max(deviation);
     }
 
-    /// Averages several numbers, separately for each run. All numbers must have values from the same runs.
+    /// Averages several metrics, separately for each run. All metrics must have values from the same runs.
     pub(super) fn means<'a>(numbers: impl Iterator<Item = &'a Self>) -> Self {
         let (mut sums, mut late, mut count) = (Vec::new(), 0.0, 0.0);
         for number in numbers {
@@ -68,23 +68,25 @@ impl Samples {
     }
 }
 
-/// The result of a comparison. `limit` is on the measure's scale, `interval` is a relative change.
+/// The result of a significance test. `critical_value` is on the measure's scale; `interval` is a relative change.
 pub(super) struct Judged {
     pub(super) verdict: Verdict,
     pub(super) interval: Option<(f64, f64)>,
     pub(super) limit: f64,
 }
 
-/// How the runs on both sides belong together.
+/// How the two samples are related.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Sides {
-    /// Two sets of runs, each of which may vary by a different amount.
+    /// Two separate sets of runs, whose variances may differ.
     Apart,
-    /// Neighbouring parts of one series. The longer part shows how much runs vary, also those of the shorter part.
+    /// Adjacent segments of one series. The variance of the longer segment is assumed to apply to the shorter segment
+    /// too.
     Neighbours,
 }
 
-/// Compares a number before and after a change. `risk` is the probability of calling it worse, or better, by chance.
+/// Compares a metric before and after a change. `alpha` is the one-sided significance level: the probability of a false
+/// regression, and that of a false improvement.
 pub(super) fn judge(
     before: &Samples,
     after: &Samples,
@@ -123,7 +125,7 @@ pub(super) fn judge(
         if before.late + after.late > 0.0 && may_be_worse {
             return Verdict::Late;
         }
-        // In a history, more runs of an earlier time cannot be made, so do not ask for them.
+        // A history cannot be extended with past runs, so do not recommend more runs.
         if sides == Sides::Neighbours {
             return Verdict::CannotTell(None);
         }
@@ -145,19 +147,19 @@ pub(super) fn judge(
     }
 }
 
-/// A division of a series into the parts before and after it.
+/// The test of a candidate change point, which splits a series into two segments.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Division {
-    /// True if the parts differ by more than chance, and by more than the tolerance.
+    /// True if the segments differ significantly, and by more than the tolerance.
     pub(super) is_change: bool,
-    /// True if they may differ by that much, but requests were sent too late to tell.
+    /// True if send lag may mask such a difference.
     pub(super) is_late: bool,
-    /// Difference of the means in standard errors, for runs that have a standard deviation of 1.
+    /// Difference of the means in standard errors, assuming a standard deviation of 1.
     pub(super) distance: f64,
 }
 
 impl Division {
-    /// Finds the same as [`judge`], but much faster.
+    /// Reaches the same decision as [`t_test`], but much faster.
     pub(super) fn of(
         before: &Samples,
         after: &Samples,
@@ -181,21 +183,22 @@ impl Division {
     }
 }
 
-/// A difference and its uncertainty, on the measure's scale.
+/// An estimated difference and its uncertainty, on the measure's scale.
 struct Evidence {
-    /// Standard deviation of a single run.
+    /// Pooled standard deviation of a single run.
     deviation: f64,
-    /// The change for the worse is between these values, as some requests may have been sent late.
+    /// Lower and upper bound of the difference, where positive means worse. The bounds differ by the possible bias from
+    /// send lag.
     worse_by: (f64, f64),
     error: f64,
     degrees: usize,
 }
 
 impl Evidence {
-    /// One of the sides must have at least two values, and none may be empty.
+    /// Neither side may be empty, and one side must have at least two values.
     fn of(before: &Samples, after: &Samples, sides: Sides, measure: Measure) -> Self {
         let change = measure.sign() * (after.mean() - before.mean());
-        // Assume the same variance on both sides, as a few runs cannot show a difference in variance.
+        // Assume equal variances: a few runs cannot show a difference in variance.
         let degrees = before.len() + after.len() - 2;
         let squares = before.squares() + after.squares();
         let floor = before.deviation.max(after.deviation);
@@ -206,7 +209,8 @@ impl Evidence {
             degrees,
         };
         let pooled = evidence.error_of(before.len(), after.len());
-        // With many runs on one side and few on the other, do not let the small variance of the many hide that of the few.
+        // With unequal sample sizes, a low variance in the larger sample must not hide a high variance in the smaller
+        // sample.
         let (error, degrees) = match welch(&before.values, &after.values, 1.0) {
             Some((error, _)) if sides == Sides::Neighbours => (error.max(pooled), degrees),
             Some((error, degrees)) if before.len() != after.len() => (error.max(pooled), degrees),
@@ -219,20 +223,20 @@ impl Evidence {
         }
     }
 
-    /// Standard error of the difference between the means of so many runs.
+    /// Standard error of the difference of the means for these sample sizes.
     fn error_of(&self, before: usize, after: usize) -> f64 {
         self.deviation * (1.0 / before as f64 + 1.0 / after as f64).sqrt()
     }
 }
 
-/// Criteria for judging a number. Differences are on the measure's scale.
+/// The criteria for a verdict. Differences are on the measure's scale.
 struct Rule {
     risk: f64,
-    /// The number may get worse by this much (the tolerance).
+    /// The largest regression that is accepted.
     width: f64,
-    /// Differences up to this count as no change.
+    /// Differences up to this margin count as equivalent.
     same: f64,
-    /// Smaller changes are ignored, even if they are certain.
+    /// Smaller differences are ignored, even if they are significant.
     nothing: f64,
 }
 
@@ -246,7 +250,8 @@ impl Rule {
         }
     }
 
-    /// None if the runs do not allow a verdict. The true change for the worse is between the two values in `worse_by`.
+    /// Returns `None` if the test is inconclusive. `regression_bounds` bounds the difference, where positive means
+    /// worse.
     fn verdict(&self, worse_by: (f64, f64), error: f64, degrees: usize) -> Option<Verdict> {
         let far = worse_by.0.abs().max(worse_by.1.abs());
         let farthest = far + student_t(degrees, OUTSIDE) * error;
@@ -262,12 +267,12 @@ impl Rule {
         }
     }
 
-    /// True if a difference of `by` is very unlikely to be chance.
+    /// One-sided t-test: true if `difference` is significantly greater than zero.
     fn is_certain(&self, by: f64, error: f64, degrees: usize) -> bool {
         by > 0.0 && share_above(by / error, degrees) < self.risk
     }
 
-    /// Half the width of the confidence interval behind a verdict.
+    /// Half-width of the confidence interval on which the verdict is based.
     fn half(&self, verdict: Verdict, error: f64, degrees: usize) -> f64 {
         let outside = match verdict {
             Verdict::Same => OUTSIDE,

@@ -1,4 +1,4 @@
-//! Extracts the numbers to compare from a report.
+//! Extracts the metrics to compare from a report.
 
 use std::{collections::BTreeMap, fmt, str::FromStr};
 
@@ -6,17 +6,17 @@ use kperf_report::{Finding, Histogram, Metric, Phase, Report, Series};
 
 use crate::terminal::in_brackets;
 
-/// One number of one run.
+/// The value of one metric in one run.
 pub(super) struct Number {
     pub(super) name: String,
     pub(super) measure: Measure,
     /// In the unit of the measure.
     pub(super) value: f64,
-    /// Smallest standard deviation to assume, on the measure's scale.
+    /// Lower bound of the standard deviation, on the measure's scale.
     pub(super) deviation: f64,
-    /// The true value may be better by this much on the measure's scale, because requests were sent late.
+    /// Maximum bias caused by send lag: the true value may be better by this much, on the measure's scale.
     pub(super) late: f64,
-    /// True for the main numbers of a run, false for details.
+    /// True for the primary metrics of a run, false for breakdowns and other secondary metrics.
     pub(super) is_first: bool,
 }
 
@@ -26,11 +26,11 @@ pub enum Measure {
     Together,
     P50,
     P99,
-    /// Mean of times that the server itself measured, in seconds. Its histograms are too coarse for percentiles.
+    /// Mean of a server-side latency, in seconds. The server's histograms are too coarse for percentiles.
     Mean,
-    /// Share of requests that failed.
+    /// Fraction of the requests that failed.
     Failed,
-    /// Requests per second in a closed loop, which is as fast as the server: more is better.
+    /// Throughput of a closed-loop load in requests per second, which the server determines. Higher is better.
     Rate,
     /// CPU time of the server per request, in seconds.
     Cpu,
@@ -38,16 +38,16 @@ pub enum Measure {
     Memory,
 }
 
-/// Converts a relative change of a time to an equally important change of the share that failed: 0.1 % more failures matter as
-/// much as times that are 5 % longer.
+/// Converts a relative change in latency to an equally important change in the error ratio: 0.1 percentage points more
+/// errors matter as much as 5 % higher latency.
 const SHARE: f64 = 0.02;
 const QUANTILES: [(Measure, f64); 2] = [(Measure::P50, 0.5), (Measure::P99, 0.99)];
-/// Smaller send lags, in seconds, are ignored, as they are equally likely before and after the change. This does not hold if a
-/// core was busy.
+/// Smaller send lags, in seconds, are ignored because they are equally likely before and after the change. This does
+/// not apply if a CPU core was saturated.
 const LATE: f64 = 0.02;
-/// With fewer requests, the p99 of the send lag is the slowest request, and says nothing about the others.
+/// With fewer requests, the p99 of the send lag is the maximum, which is not representative of the other requests.
 const FEWEST: u64 = 100;
-/// Lags below this part of a time are ignored, because runs differ by more.
+/// Lag below this fraction of the service time is ignored, because runs vary by more than that.
 const LATE_PART: f64 = 0.05;
 
 impl Measure {
@@ -89,12 +89,12 @@ impl Measure {
         self == Self::Rate
     }
 
-    /// Turns a difference into one for the worse: -1 if more is better.
+    /// The factor that makes a regression positive: -1 if higher is better, otherwise 1.
     pub(super) fn sign(self) -> f64 {
         if self.is_better_high() { -1.0 } else { 1.0 }
     }
 
-    /// Converts a value to the scale for comparisons: its logarithm, except for shares, which may be 0.
+    /// Converts a value to the comparison scale: its logarithm, except for the error ratio, which may be 0.
     pub(super) fn scaled(self, value: f64) -> f64 {
         match self {
             Self::Failed => value,
@@ -109,7 +109,8 @@ impl Measure {
         }
     }
 
-    /// Converts a difference on the scale to a relative change: 0.1 is 10 % more. For shares it is the difference itself.
+    /// Converts a difference on the scale to a relative change: 0.1 is an increase of 10 %. The error ratio keeps the
+    /// absolute difference.
     pub(super) fn part(self, difference: f64) -> f64 {
         match self {
             Self::Failed => difference,
@@ -117,17 +118,17 @@ impl Measure {
         }
     }
 
-    /// The difference on the scale if the number gets worse by this relative change.
+    /// The difference on the scale that corresponds to a regression by `fraction`.
     pub(super) fn width(self, part: f64) -> f64 {
         match self {
             Self::Failed => part,
-            // On a logarithmic scale, 10 % less is further away than 10 % more.
+            // On a logarithmic scale, a decrease of 10 % is larger than an increase of 10 %.
             _ if self.is_better_high() => -(-part.min(0.99)).ln_1p(),
             _ => part.ln_1p(),
         }
     }
 
-    /// The difference on the scale that matters as much as this relative change of a time.
+    /// The difference on the scale that is as important as a latency increase by `fraction`.
     pub(super) fn usual(self, part: f64) -> f64 {
         match self {
             Self::Failed => part * SHARE,
@@ -154,7 +155,7 @@ impl FromStr for Measure {
     }
 }
 
-/// All numbers of a report. A name occurs at most once per measure.
+/// Returns all observations of a report. A name occurs at most once per measure.
 pub(super) fn numbers(report: &Report) -> Vec<Number> {
     let mut all = Numbers(Vec::new());
     let is_busy = |one: &Finding| one.is_error() && one.code == "self-check/shard-cpu";
@@ -167,7 +168,7 @@ pub(super) fn numbers(report: &Report) -> Vec<Number> {
         all.of_phase(&name, phase, lags(phase, least));
     }
     if !has_success(report) {
-        // Without a success, the measured times only show when requests were given up.
+        // Without a successful request, the latencies only show when requests were abandoned.
         all.0.retain(|one| one.measure == Measure::Failed);
     }
     for distribution in &report.distributions {
@@ -177,7 +178,7 @@ pub(super) fn numbers(report: &Report) -> Vec<Number> {
         let (known, missing) = (distribution.times.count, distribution.missing);
         all.failed(&name, missing, known + missing, true);
     }
-    // Add up the bulks of changes by name, as a benchmark may have hundreds.
+    // Sum bulk operations by name, because a benchmark may have hundreds.
     let mut bulks: BTreeMap<&str, (u64, u64)> = BTreeMap::new();
     for phase in report.phases.iter().filter(|phase| phase.is_bulk()) {
         let (failed, sent) = bulks.entry(&phase.name).or_default();
@@ -191,7 +192,7 @@ pub(super) fn numbers(report: &Report) -> Vec<Number> {
     all.0
 }
 
-/// False if requests were due and none of them succeeded, in any load.
+/// False if requests were scheduled and none succeeded in any load.
 pub(super) fn has_success(report: &Report) -> bool {
     let is_failure = |one: &Finding| {
         let is_of_server = matches!(&*one.code, "self-check/dropped" | "self-check/no-success");
@@ -201,7 +202,7 @@ pub(super) fn has_success(report: &Report) -> bool {
         || loads(report).any(|(_, load)| load.overall.succeeded > 0)
 }
 
-/// Phases that are loads, without a benchmark's bulks of changes. If a name repeats, a number is added.
+/// The load phases with their names, excluding bulk operations. A repeated name gets a number as its suffix.
 pub(super) fn loads(report: &Report) -> impl Iterator<Item = (String, &Phase)> {
     let mut seen: BTreeMap<&str, u32> = BTreeMap::new();
     let loads = report.phases.iter().filter(|phase| !phase.is_bulk());
@@ -227,7 +228,7 @@ impl Numbers {
         is_first: bool,
     ) -> Option<&mut Number> {
         let is_there = |known: &Number| known.measure == measure && known.name == name;
-        // Skip times and rates of 0: they have no logarithm, and were not measured.
+        // Skip latencies and rates of 0: they have no logarithm, and were not measured.
         if !measure.scaled(value).is_finite() || self.0.iter().any(is_there) {
             return None;
         }
@@ -250,7 +251,7 @@ impl Numbers {
         }
     }
 
-    /// Adds the response times of a series. `lags` says how late its requests were sent.
+    /// Adds the response times of a series. `lags` is the send lag at each of [`QUANTILES`].
     fn responses(&mut self, name: &str, series: &Series, lags: [f64; 2], is_first: bool) {
         for ((measure, q), lag) in QUANTILES.into_iter().zip(lags) {
             if let Some(time) = seconds(&series.response_time, q)
@@ -268,7 +269,7 @@ impl Numbers {
         }
         let (failed, sent) = (failed as f64, sent as f64);
         if let Some(number) = self.add(name, Measure::Failed, failed / sent, is_first) {
-            // Laplace's estimate: even if no request failed, some may fail next time.
+            // Laplace's rule of succession: the estimated error probability is above zero even if no request failed.
             let share = (failed + 1.0) / (sent + 2.0);
             number.deviation = (share * (1.0 - share) / sent).sqrt();
         }
@@ -312,7 +313,7 @@ impl Numbers {
             for metric in named(name).filter(|one| one.label("quantile") == Some("mean")) {
                 let labels = metric.labels.iter().filter(|(key, _)| *key != "quantile");
                 let labels: Vec<&str> = labels.rev().map(|(_, text)| &**text).collect();
-                // Skip `(others)`: it may stand for different things in each run.
+                // Skip `(others)`: it may group different series in each run.
                 if !labels.contains(&"(others)") {
                     let name = format!("server: {what}{}", labels.join(" "));
                     self.add(&name, Measure::Mean, metric.value, false);
@@ -326,14 +327,14 @@ fn seconds(times: &Histogram, q: f64) -> Option<f64> {
     Some(times.quantile_ns(q)? as f64 / 1e9)
 }
 
-/// True if a phase sent enough requests to know its send lag.
+/// True if a phase sent enough requests to estimate its send lag.
 pub(super) fn is_telling(phase: &Phase) -> bool {
     phase.overall.sent >= FEWEST
 }
 
-/// How late requests were sent, in seconds, for each of [`QUANTILES`]; 0 if that is unknown or below `least`.
+/// The send lag in seconds at each of [`QUANTILES`]; 0 if it is unknown or below `min_lag`.
 fn lags(phase: &Phase, least: f64) -> [f64; 2] {
-    // The user asked for ticks, so waiting for the end of a tick is no lag.
+    // The user configured the tick, so waiting for the end of a tick does not count as lag.
     let tick = phase.setting("tick").and_then(|tick| tick.parse().ok());
     let tick = tick.map_or(0.0, |tick: jiff::SignedDuration| tick.as_secs_f64());
     let longest = |name: &str| {
@@ -343,16 +344,16 @@ fn lags(phase: &Phase, least: f64) -> [f64; 2] {
     };
     match longest("send_lag_p99") {
         Some(p99) if p99 >= least && is_telling(phase) => {
-            // Without a p50, use p99, which is at least as long.
+            // Without a p50, use the p99 as an upper bound.
             [longest("send_lag_p50").unwrap_or(p99), p99]
         }
         _ => [0.0; 2],
     }
 }
 
-/// How much shorter the true response time may be, as a difference of logarithms. A server that gets a request late answers it
-/// later by at most the lag, and the answer is read late by as much, which makes two lags. Waiting for a client may delay a
-/// request further, but that is not part of the service time.
+/// Upper bound of the bias that send lag adds to a response time, as a difference of logarithms. A late request delays
+/// the response by at most the lag, and the response is read late by the same amount, so the lag counts twice. Waiting
+/// for a free client may delay a request further, but that wait is not part of the service time.
 fn late(time: f64, service: f64, lag: f64) -> f64 {
     let ours = 2.0 * lag;
     if ours <= service * LATE_PART {

@@ -1,4 +1,4 @@
-//! Selects the runs to compare, and explains why others are left out.
+//! Selects the valid runs to compare, and explains why other runs are excluded.
 
 use std::collections::BTreeMap;
 
@@ -9,17 +9,18 @@ use super::{
     numbers::{has_success, is_telling, loads, numbers},
 };
 
-/// Code of findings about runs that were left out.
+/// Finding code for excluded runs.
 pub(super) const LEFT_OUT: &str = "compare/left-out";
 
-/// Runs that completed, had a successful request, and were not limited by the load generator. Runs with an overloaded server
-/// are included, as a comparison should find them; so are runs with late sends, as their effect is known.
+/// Returns the runs that completed, had a successful request, and were not limited by the load generator. Runs with an
+/// overloaded server are valid, because a comparison should detect the overload. Runs with send lag are valid, because
+/// its bias is bounded.
 pub(super) fn usable(reports: &[Report]) -> Vec<&Report> {
     let is_usable = |report: &&Report| is_about_server(report) && has_success(report);
     reports.iter().filter(is_usable).collect()
 }
 
-/// Runs that would be usable, but had no successful request.
+/// Returns the runs that are invalid only because they had no successful request.
 pub(super) fn without_success(reports: &[Report]) -> Vec<&Report> {
     let is_without = |report: &&Report| is_about_server(report) && !has_success(report);
     reports.iter().filter(is_without).collect()
@@ -32,13 +33,13 @@ fn is_about_server(report: &Report) -> bool {
         && (report.load_generator_status() != Some(LoadGeneratorStatus::Saturated) || is_known)
 }
 
-/// Errors that the load generator found in its own measurements. Other errors do not affect the numbers.
+/// Errors from the load generator's self-check. Other errors do not affect the metrics.
 fn errors(report: &Report) -> impl Iterator<Item = &Finding> {
     let findings = report.findings.iter();
     findings.filter(|one| one.is_error() && one.code.starts_with("self-check/"))
 }
 
-/// True if the report shows how much this error changed its numbers.
+/// True if the report shows how much this error affected the metrics.
 fn is_measured(report: &Report, error: &Finding) -> bool {
     let has = |check: &str| {
         let mut codes = report.findings.iter().map(|one| one.code.as_str());
@@ -46,8 +47,8 @@ fn is_measured(report: &Report, error: &Finding) -> bool {
     };
     match error.code.as_str() {
         "self-check/dropped" | "self-check/no-success" | "self-check/send-lag" => true,
-        // A busy core reads answers as late as it sends requests. So the send lag shows the effect, as long as a client was
-        // free whenever a request was due.
+        // A saturated core reads responses as late as it sends requests. The send lag therefore shows the effect,
+        // provided that a client was free whenever a request was scheduled.
         "self-check/shard-cpu" => {
             let hiding = ["closed-loop", "clients-busy", "stream-wait", "dropped"];
             let is_known = is_late(report) && loads(report).all(|(_, load)| is_telling(load));
@@ -57,12 +58,12 @@ fn is_measured(report: &Report, error: &Finding) -> bool {
     }
 }
 
-/// True if late sends may have changed a number of the run.
+/// True if send lag may have biased a metric of the run.
 pub(super) fn is_late(report: &Report) -> bool {
     numbers(report).iter().any(|number| number.late > 0.0)
 }
 
-/// Findings about the runs that were left out, with the reasons.
+/// Returns one finding per reason for excluding runs.
 pub(super) fn left_out(given: &[Report], kept: &[&Report], side: &str) -> Vec<Finding> {
     let mut reasons: BTreeMap<&str, (&str, Vec<String>)> = BTreeMap::new();
     for report in given {
@@ -84,7 +85,7 @@ pub(super) fn left_out(given: &[Report], kept: &[&Report], side: &str) -> Vec<Fi
     reasons.collect()
 }
 
-/// Why a run was left out, as a code and as text.
+/// The reason for excluding a run, as a code and as text.
 fn reason(report: &Report) -> (&str, &str) {
     if !report.is_completed() {
         return ("ended", "the run did not complete");

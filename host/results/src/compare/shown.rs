@@ -1,4 +1,4 @@
-//! Shows a comparison as text, and as a report for exporters.
+//! Formats a comparison as text, and converts it to a report for exporters.
 
 use std::{fmt, time::SystemTime};
 
@@ -8,13 +8,14 @@ use kperf_text::Amount;
 use super::{Comparison, Row, Verdict, runs::LEFT_OUT};
 use crate::measured::{self, Results, RunFacts};
 
-/// Code of findings that exporters of test results count as skipped tests.
+/// Finding code that test result exporters report as a skipped test.
 const NOT_MEASURED: &str = "not-measured";
-/// Longest explanation of why runs were left out, in bytes.
+/// Maximum length of the explanation for excluded runs, in bytes.
 const MOST_REASONS: usize = 500;
 
 impl Comparison {
-    /// There is an answer only if at least two runs, and at least half of the given ones, are usable on each side.
+    /// The result is inconclusive unless each side has at least two valid runs, and at least half of its runs are
+    /// valid.
     pub fn outcome(&self) -> Outcome {
         let is_enough = |kept: usize, given: usize| kept >= 2 && 2 * kept >= given;
         if !is_enough(self.runs.0, self.given.0) || !is_enough(self.runs.1, self.given.1) {
@@ -26,7 +27,8 @@ impl Comparison {
         }
     }
 
-    /// A short text: `worse: load p99 +12.0 % and 2 more (5 runs before, 5 after)`. If runs were left out, that comes first.
+    /// A one-line summary: `regression: load p99 +12.0 % and 2 more (5 runs before, 5 after)`. If runs were excluded,
+    /// the run counts come first.
     pub fn summary(&self) -> String {
         let ((before, after), (all_before, all_after)) = (self.runs, self.given);
         let runs = if before == 1 { "run" } else { "runs" };
@@ -73,7 +75,8 @@ impl Comparison {
     }
 }
 
-/// A summary, with the runs that were left out and why. Not every exporter writes findings, so they are repeated here.
+/// The summary, followed by the excluded runs and the reasons. These findings are repeated here because not every
+/// exporter writes findings.
 pub(super) fn message(summary: &str, findings: &[Finding]) -> String {
     let left_out = findings.iter().filter(|one| one.code == LEFT_OUT);
     let left_out: Vec<&str> = left_out.map(|one| one.message.as_str()).collect();
@@ -84,7 +87,8 @@ pub(super) fn message(summary: &str, findings: &[Finding]) -> String {
     format!("{summary}. {left_out}")
 }
 
-/// A report without its answer. Each row becomes a threshold with metrics, or a finding if there is no verdict.
+/// Builds a report without a result. Each row becomes metrics and a threshold, or metrics and a finding if it is
+/// inconclusive.
 pub(super) fn report(
     rows: &[&Row],
     mut findings: Vec<Finding>,
@@ -132,7 +136,7 @@ impl Row {
         matches!(self.verdict, Verdict::Worse | Verdict::Gone)
     }
 
-    /// A text such as `load p99 +12.0 %`.
+    /// Describes the change, for example `load p99 +12.0 %`.
     pub(super) fn changed(&self) -> String {
         let change = match self.verdict {
             Verdict::Gone => "is gone".to_owned(),
@@ -145,7 +149,7 @@ impl Row {
         matches!(self.verdict, Verdict::CannotTell(_) | Verdict::Late)
     }
 
-    /// A text such as `22.5ms before, 748ms after, which is +3224 %`; none if the number is not worse.
+    /// Describes a regression, for example `22.5ms before, 748ms after (+3224 %)`; `None` for other verdicts.
     fn loss(&self) -> Option<String> {
         let value = |value| Amount::new(value, self.measure.unit()).to_string();
         let before = value(self.before);
@@ -175,7 +179,7 @@ impl Row {
         };
         let unit = self.measure.unit();
         let (low, high) = self.interval.unwrap_or((f64::NAN, f64::NAN));
-        // JSON has no value for infinity.
+        // JSON cannot represent infinity.
         let high = high.clamp(f64::MIN, f64::MAX);
         let metrics = [
             of("change", self.change, "ratio"),
@@ -184,7 +188,7 @@ impl Row {
             of("before", self.before, unit),
             of("after", self.after, unit),
         ];
-        // If there is no number after the change, leave out the metrics that would need it.
+        // If the metric is missing after the change, omit the values that depend on it.
         metrics
             .into_iter()
             .filter(|one| one.value.is_finite())
@@ -206,7 +210,7 @@ pub(super) fn and_more(more: usize) -> String {
     }
 }
 
-/// Formats a relative change. Above a hundredfold, the exact value does not matter.
+/// Formats a relative change as a percentage. The exact value is omitted above +10000 %.
 pub fn percent(part: f64) -> String {
     match part {
         part if part.is_nan() => "-".to_owned(),

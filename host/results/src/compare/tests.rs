@@ -2,7 +2,7 @@ use kperf_report::{Histogram, Outcome, Phase, Quantiles, Series, labels};
 
 use super::*;
 
-/// Normally distributed numbers, the same in each test run: sums of twelve uniform ones.
+/// Deterministic, approximately standard normal values: each is the sum of twelve uniform values, minus 6.
 struct Draws(u64);
 
 impl Draws {
@@ -18,7 +18,7 @@ impl Draws {
     }
 }
 
-/// A run with loads of these names, p50 and p99 (in seconds).
+/// A run with one load per tuple of name, p50 and p99 (in seconds).
 fn run(loads: &[(&str, f64, f64)]) -> Report {
     let ns = |seconds: f64| (seconds * 1e9) as u64;
     let phase = |(name, p50, p99): &(&str, f64, f64)| Phase {
@@ -41,7 +41,7 @@ fn run(loads: &[(&str, f64, f64)]) -> Report {
     }
 }
 
-/// Runs of a server whose answers take `seconds` on average. Most of the random variation affects p50 and p99 alike.
+/// Runs with a p50 of about `seconds`. Most of the random variation is common to p50 and p99.
 fn runs(
     count: usize,
     loads: usize,
@@ -123,7 +123,7 @@ fn with_one_run_on_each_side_nobody_can_tell() {
     );
 }
 
-/// Runs whose requests were sent late by `lag`, and whose answers were read late by as much.
+/// Runs whose requests were sent late by `lag`, and whose responses were read late by the same amount.
 fn late(count: usize, seconds: f64, lag: f64, draws: &mut Draws) -> Vec<Report> {
     let later = |times: &Histogram, by: f64| {
         let mut times = times.clone();
@@ -157,14 +157,14 @@ fn late_sends_matter_where_they_could_change_the_answer() {
     let mut draws = Draws(4);
     let quiet = runs(5, 1, 0.010, 0.015, &mut draws);
     let late_and = |seconds, draws: &mut Draws| late(5, seconds, 0.025, draws);
-    // Thirty times slower is a clear change, even with late sends.
+    // A 30-fold latency is a clear regression, even with send lag.
     let slow = late_and(0.3, &mut draws);
     for before in [&quiet, &late_and(0.010, &mut draws)] {
         let told = compare(before, &slow, &[]);
         assert!(told.is_worse() && told.runs == (5, 5), "{told:#?}");
         assert!(!compare(&slow, before, &[]).is_worse());
     }
-    // Compared to two seconds, the lag does not matter.
+    // The lag is negligible compared with a latency of two seconds.
     let long = [late_and(2.0, &mut draws), late_and(2.0, &mut draws)];
     let told = compare(&long[0], &long[1], &[]);
     assert_eq!((told.runs, told.outcome()), ((5, 5), Outcome::Passed));
@@ -335,7 +335,7 @@ fn other_requests_are_no_comparison() {
     }
 }
 
-/// Runs of these mean response times, one a day.
+/// One run per day, with these response times.
 fn nights(seconds: &[f64], draws: &mut Draws) -> Vec<Report> {
     let nights = seconds.iter().enumerate();
     let nights = nights.flat_map(|(night, seconds)| {
@@ -359,7 +359,7 @@ fn a_history_says_since_when_and_chance_says_nothing() {
             wrong += u32::from(history(&calm, &[]).courses.iter().any(Course::is_worse));
             let changed = [vec![0.020; count - 4], vec![0.022; 4]].concat();
             let mut changed = nights(&changed, &mut draws);
-            // Names of files say nothing about the order.
+            // Runs are ordered by start time, not by input order.
             changed.reverse();
             let told = history(&changed, &[]);
             let says = format!("worse since night-{}: all times together +", count - 4);
@@ -398,7 +398,7 @@ fn what_is_only_somewhat_better_again_is_still_worse() {
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
 
-/// One night without it is an accident.
+/// A single run without the load is treated as an outlier.
 #[test]
 fn a_load_that_the_newest_nights_do_not_have_is_gone() {
     let mut draws = Draws(12);
@@ -433,7 +433,7 @@ fn a_history_without_its_newest_runs_has_no_answer() {
     );
 }
 
-/// One night is an accident; from the second on, it is not.
+/// One such run is treated as an outlier; two are a regression.
 #[test]
 fn nights_without_a_success_are_worse() {
     let mut draws = Draws(10);

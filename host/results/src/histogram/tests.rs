@@ -35,7 +35,7 @@ fn every_cut_and_every_flipped_bit_is_an_error_or_the_same() {
     }
 }
 
-/// A V2 histogram with our bounds and these encoded counts.
+/// A V2 histogram with the engine's bounds and these encoded counts.
 fn crafted(counts: &[u8]) -> Vec<u8> {
     const V2: u32 = 0x1c84_9313;
     let mut plain: Vec<u8> = [V2, counts.len() as u32, 0, u32::from(DIGITS)]

@@ -22,7 +22,7 @@ fn interval(phase: &str, number: u64) -> Interval {
 #[test]
 fn a_long_run_has_longer_intervals_and_loses_nothing() {
     let mut intervals = Intervals::default();
-    // Two phases run at the same time, after a short one.
+    // A short phase, followed by two concurrent phases.
     let all = 10 * MOST_SERIES as u64 + 7;
     for number in 0..all {
         let phase = match number {

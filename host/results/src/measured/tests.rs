@@ -13,7 +13,7 @@ fn percentiles_without_the_failures_are_pointed_out() {
     };
     assert!(found(10, 90).unwrap().starts_with("90.0 %"));
     assert_eq!(found(999, 1), None);
-    // That no request succeeded has its own finding.
+    // A run without a successful request has a separate finding.
     assert_eq!(found(0, 100), None);
     assert_eq!(found(0, 0), None);
 }

@@ -1,4 +1,5 @@
-//! Adds up the intervals of all runners: the n-th interval of a phase with the n-th intervals of the others.
+//! Merges the intervals of all runners by position: the n-th interval of a phase is added to the n-th interval of the
+//! other runners.
 //!
 //! Intervals contain no complete histograms, so counts, minima and maxima can be merged, but percentiles cannot.
 
@@ -12,21 +13,21 @@ use crate::{
     sum::{SumsByName, add_counts},
 };
 
-/// Largest difference between starts of the same interval, in microseconds. Runners of a group start together, but their clocks
-/// differ.
+/// Maximum difference between the start times of one interval on different runners, in microseconds. Runners of a group
+/// start together, but their clocks differ.
 const SAME_START_US: u64 = 5_000_000;
-/// Most intervals that are kept: a day with one interval per second.
+/// Maximum number of intervals: one day at one interval per second.
 const MOST: usize = 86_400;
 
 #[derive(Debug, Default)]
 pub(super) struct Intervals {
-    /// By phase, and number of the interval in the phase.
+    /// Keyed by phase and by the index of the interval in the phase.
     kept: InOrder<(String, u32), (Interval, SumsByName)>,
-    /// Number of intervals left out because of [`MOST`].
+    /// Number of intervals dropped because of [`MAX_INTERVALS`].
     pub(super) left_out: u64,
     /// Length of the first interval of each phase.
     lengths: HashMap<String, u64>,
-    /// Why no intervals are kept although the reports contain some.
+    /// Why the intervals of the reports cannot be merged, if they cannot.
     pub(super) misfit: Option<&'static str>,
 }
 

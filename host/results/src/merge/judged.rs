@@ -1,4 +1,4 @@
-//! Merged reports with judged limits.
+//! Evaluates thresholds on a merged report.
 
 use kperf_report::{Finding, Metric, Report, Threshold};
 
@@ -15,8 +15,8 @@ pub struct Judged {
 }
 
 impl Merged {
-    /// Adds the metrics of up to `lines` single runners, and judges the limits of the reports together with those in
-    /// `thresholds`.
+    /// Adds the metrics of up to `max_runners` individual runners, and evaluates the thresholds of the reports together
+    /// with `thresholds`.
     pub fn judge(self, thresholds: &[ThresholdSpec], lines: usize) -> Judged {
         let mut report = self.report;
         let count = self.runners.len();
@@ -68,7 +68,8 @@ impl Judged {
         self.report.thresholds.extend_from_slice(&self.stored);
     }
 
-    /// Adds the server's own metrics from the time of the run, and judges the limits again, as some may refer to these metrics.
+    /// Adds the server metrics that were scraped during the run, and evaluates the thresholds again, because some may
+    /// refer to these metrics.
     pub fn add_server(&mut self, metrics: &[Metric], findings: &[Finding]) {
         let report = &mut self.report;
         report.metrics.extend_from_slice(metrics);
@@ -76,8 +77,8 @@ impl Judged {
         self.evaluate();
     }
 
-    /// Removes limits on the server's own metrics if these were not collected: such limits are neither kept nor missed. A
-    /// finding says so.
+    /// Removes the thresholds on server metrics, for runs in which the server was not scraped. These thresholds neither
+    /// pass nor fail; each gets a finding instead.
     pub fn without_server(&mut self) {
         let report = &mut self.report;
         for limit in self.limits.extract_if(.., |limit| limit.is_of_server()) {

@@ -1,4 +1,4 @@
-//! Numbers of single runners. Each runner is one line in tables, and a few metrics in the merged report.
+//! Per-runner summaries. Each runner has one row in tables, and a few metrics in the merged report.
 
 use std::cmp::Reverse;
 
@@ -6,20 +6,21 @@ use kperf_report::{EndState, Metric, Report, labels};
 
 use crate::measured::per_second;
 
-/// Names of the metrics of a single runner. Each has the label `runner`.
+/// Names of the per-runner metrics. Each has the label `runner`.
 pub mod line {
-    /// Number of requests sent. Its label `run` is the id of the runner's run.
+    /// Number of requests sent. The label `run` is the ID of the runner's run.
     pub const SENT: &str = "runner_sent";
     pub const FAILED: &str = "runner_failed";
     /// Requests sent per second.
     pub const ACHIEVED_RATE: &str = "runner_achieved_rate";
     /// p99 of the response time; missing if no request succeeded.
     pub const P99: &str = "runner_p99";
-    /// How long after the first runner this one started.
+    /// Delay between the start of the first runner and the start of this runner.
     pub const START_OFFSET: &str = "runner_start_offset";
 }
 
-/// Default for the largest number of single runners in a report: enough for any realistic group, and small enough for a report.
+/// Default maximum number of runners with their own metrics in a report: enough for any realistic group, while the
+/// report stays small.
 pub const LINES: usize = 1_000;
 
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -27,13 +28,13 @@ pub struct RunnerLine {
     pub name: String,
     pub run_id: String,
     pub(super) start_unix_us: u64,
-    /// How long after the first runner this one started.
+    /// Delay between the start of the first runner and the start of this runner.
     pub start_offset_ns: u64,
     /// Total length of the runner's phases.
     pub length_ns: u64,
     pub sent: u64,
     pub failed: u64,
-    /// p99 of the response time; none if no request succeeded.
+    /// p99 of the response time; `None` if no request succeeded.
     pub p99_ns: Option<u64>,
     pub ended: Option<EndState>,
 }
@@ -81,7 +82,7 @@ impl RunnerLine {
     }
 }
 
-/// Selects at most `most` runners and keeps their order. If there are more, those with the most severe problems are selected.
+/// Selects at most `limit` runners, preferring those with the most severe problems. Preserves their order.
 pub(super) fn standing_out(runners: Vec<RunnerLine>, most: usize) -> Vec<RunnerLine> {
     if runners.len() <= most {
         return runners;

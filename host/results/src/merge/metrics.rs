@@ -1,19 +1,21 @@
-//! Merges metrics, according to what each means.
+//! Merges metrics, with an aggregation that depends on the metric.
 //!
-//! CPU time is added up. Quantiles, such as those of the send lag, cannot be added, so the worst is kept, with the runner that
-//! has it. Rates are computed from the sums. The meaning of other metrics is unknown, so they are not added up; for example,
-//! several runners may report the memory of the same API server. If all runners report the same value, it is kept once. A few
-//! different values are all kept, each with the label `runner`. Of many, the least, the mean and the greatest are kept, with
-//! the label `of_runners`.
+//! CPU time is summed. Quantiles, such as those of the send lag, cannot be summed, so the maximum is reported with its
+//! runner. Rates are recomputed from the sums.
+//!
+//! Other metrics have unknown semantics and are not summed; for example, several runners may report the memory of the
+//! same API server. A value that all runners report is reported once. A few different values are all reported, each
+//! with the label `runner`. Many different values are reduced to the minimum, mean and maximum, with the label
+//! `of_runners`.
 
 use kperf_report::{Labels, Metric};
 
 use super::periods::{LONGEST, START_SKEW};
 use crate::in_order::InOrder;
 
-/// Most values of one metric that are kept individually.
+/// Maximum number of individual values to store per metric.
 const EACH: usize = 16;
-/// Most distinct metrics; further ones are only counted.
+/// Maximum number of distinct metrics; further metrics are only counted.
 const MOST: usize = 20_000;
 
 /// How a metric is merged.
@@ -22,7 +24,7 @@ enum Rule {
     Sum,
     Worst,
     Keep,
-    /// Not merged, but computed from the merged numbers.
+    /// Recomputed from the merged data.
     Derived,
 }
 
@@ -44,7 +46,7 @@ fn rule(name: &str) -> Rule {
 /// All metrics of a run or a phase.
 #[derive(Debug, Default)]
 pub(super) struct Metrics {
-    /// By name, unit and labels of the metric.
+    /// Keyed by the name, unit and labels of the metric.
     all: InOrder<(String, String, Labels), Values>,
     pub(super) left_out: u64,
 }
@@ -54,7 +56,8 @@ pub(super) struct Metrics {
 struct Values {
     sum: f64,
     count: usize,
-    /// Values with their runners. If there are too many, some in the middle are removed, but never the least and the greatest.
+    /// Values with their runners. If there are too many, values near the median are dropped, but never the minimum or
+    /// maximum.
     each: Vec<(f64, String)>,
 }
 
@@ -72,7 +75,7 @@ impl Metrics {
         }
     }
 
-    /// Sum of a metric that adds up.
+    /// The sum of an additive metric.
     pub(super) fn sum(&self, name: &str) -> Option<f64> {
         let mut all = self.all.entries.iter();
         let found = all.find(|((known, ..), _)| known == name);
@@ -113,7 +116,8 @@ impl Values {
             metric
         };
         let own = |(value, runner): &(f64, String), more: &[(&str, &str)]| {
-            // In a merged report, metrics already name a runner. Add the report's name: `monday/pod-3`.
+            // Metrics of a merged report already have a `runner` label. Prefix it with the name of that report:
+            // `monday/pod-3`.
             let inner = sum.label("runner").map(|inner| format!("{runner}/{inner}"));
             let runner = ("runner", inner.as_ref().unwrap_or(runner).as_str());
             with(*value, &[&[runner][..], more].concat())

@@ -1,4 +1,4 @@
-//! Carries the results of the merged runs into the merged report, where its numbers alone would lose them.
+//! Carries over the results of individual runs that cannot be derived from the merged metrics.
 
 use kperf_report::{Outcome, Report};
 
@@ -27,7 +27,7 @@ impl Outcomes {
     pub(super) fn add(&mut self, runner: &str, report: &Report) {
         let is = |outcome: Outcome| report.answer.outcome() == Some(outcome);
         self.is_left_behind |= is(Outcome::Leftovers);
-        // A run that is inconclusive only because of a threshold is evaluated again, on the merged numbers.
+        // If a run is inconclusive only because of a threshold, the threshold is evaluated again on the merged metrics.
         let is_unsuccessful = || {
             without_success(report).is_some()
                 || report.thresholds.iter().all(|threshold| threshold.passed)

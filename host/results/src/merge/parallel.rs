@@ -1,4 +1,4 @@
-//! Merges many files: several threads read them, and one adds them up.
+//! Merges many files: several threads read and parse them, and one thread accumulates the reports.
 
 use std::{io, sync::mpsc::sync_channel, thread};
 
@@ -11,12 +11,12 @@ use super::{Merged, Merger, Options, Refused, read};
 pub struct Outcome {
     /// None if no report could be merged.
     pub merged: Option<Merged>,
-    /// The files that could not be merged, in their order.
+    /// The files that could not be merged, in input order.
     pub refused: Vec<Refused>,
 }
 
-/// Merges reports. `read` reads each of `sources` into a buffer, on `threads` threads. Reports that cannot be merged are left
-/// out, noted in the result and returned; the caller decides if that is an error.
+/// Merges reports. `read` reads each of `sources` into a buffer, on `threads` threads. Reports that cannot be merged
+/// are skipped, recorded as findings and returned; the caller decides whether that is an error.
 pub fn merge_all<S: Sync>(
     options: Options,
     sources: &[S],
@@ -35,7 +35,7 @@ pub fn merge_all<S: Sync>(
     thread::scope(|scope| {
         let readers: Vec<_> = (0..threads)
             .map(|first| {
-                // A channel without a buffer, so that each thread holds at most one report.
+                // A rendezvous channel, so that each thread holds at most one report.
                 let (sender, reader) = sync_channel(0);
                 let mut reports = sources.iter().skip(first).step_by(threads).map(report);
                 scope.spawn(move || reports.try_for_each(|report| sender.send(report).ok()));

@@ -1,18 +1,18 @@
-//! Records when runners were at work, in a run or a phase.
+//! Records when runners were active during a run or a phase.
 //!
-//! Runners that overlap are measured from the earliest start to the latest end. Between runs of different days there are gaps,
-//! which must not count towards a rate.
+//! Overlapping runners are measured from the earliest start to the latest end. Gaps, such as those between runs on
+//! different days, must not count towards a rate.
 
 use kperf_report::Metric;
 
-/// Metric of a merged report: how far apart the runners started.
+/// Metric of a merged report: the spread of the runners' start times.
 pub(super) const START_SKEW: &str = "start_skew";
-/// Metric of a merged report: how long the slowest runner took.
+/// Metric of a merged report: the duration of the slowest runner.
 pub(super) const LONGEST: &str = "longest_runner";
 
 #[derive(Debug, Default)]
 pub(super) struct Periods {
-    /// Periods in which at least one runner was at work: disjoint, ascending, in nanoseconds since 1970.
+    /// Periods in which at least one runner was active: disjoint, ascending, in nanoseconds since the Unix epoch.
     stretches: Vec<(u64, u64)>,
     latest_unix_us: u64,
     longest_ns: u64,
@@ -55,14 +55,14 @@ impl Periods {
         self.stretches.iter().map(|(start, end)| end - start).sum()
     }
 
-    /// True if there was a gap in which no runner was at work.
+    /// True if there was a gap in which no runner was active.
     pub(super) fn has_pauses(&self) -> bool {
         self.stretches.len() > 1
     }
 
     pub(super) fn start_skew(&self) -> Metric {
         let skew_us = self.latest_unix_us - self.start_unix_us();
-        // With gaps, the merged reports are from different times, so only the skew within each of them has a meaning.
+        // With gaps, the input reports come from different times, so only the skew within each report is meaningful.
         let own_ns = if self.inner_skew_ns > 0 && self.has_pauses() {
             0
         } else {

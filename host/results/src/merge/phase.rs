@@ -26,8 +26,8 @@ pub(super) struct PhaseSum {
     pub(super) metrics: Metrics,
     series: SumsByName,
     ended: Worst<EndState>,
-    /// True if only some reports contain single exchanges. Then none are kept, because percentiles computed from a part of the
-    /// requests would be wrong without any sign of it.
+    /// True if only some reports contain raw data. All raw data is then dropped, because percentiles computed from a
+    /// subset of the requests would be silently wrong.
     pub(super) is_raw_partial: bool,
 }
 

@@ -1,5 +1,5 @@
-//! Checks that all reports come from the same profile: the same plugins, the same phases in the same order, and the same
-//! settings for each runner. Settings such as the rate are added up.
+//! Checks that all reports come from the same profile: the same plugins, the same phases in the same order, and the
+//! same per-runner settings. Settings such as the rate are summed.
 
 use std::collections::BTreeSet;
 
@@ -8,9 +8,9 @@ use kperf_report::{Labels, Phase, Report};
 
 use super::texts::Facts;
 
-/// Settings that are added up over runners: ten runners with 100/s make 1 000/s.
+/// Settings that are summed over runners: ten runners at 100 req/s give 1 000 req/s.
 const SUMMED: [&str; 6] = ["rate", "total", "conns", "clients", "shards", "max_backlog"];
-/// Settings that must be the same for each runner. For those that are added up, the value of a single runner is compared.
+/// Settings that must be equal for all runners. For summed settings, the per-runner value is compared.
 const AGREEING: [&str; 9] = [
     "rate",
     "total",
@@ -47,7 +47,8 @@ impl Profile {
         }
     }
 
-    /// Fails if a report has another profile. A run that ended early may have fewer phases, but no different ones.
+    /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different
+    /// phases.
     pub(super) fn check(&self, report: &Report) -> anyhow::Result<()> {
         const ONE: &str = "documents of one profile merge (or allow mixed ones)";
         let first = &self.runner;
@@ -82,7 +83,7 @@ impl Profile {
     }
 }
 
-/// All phases except bulks of changes, because a benchmark may make a different number of them in each run.
+/// All phases except bulk operations, whose number may differ between runs of a benchmark.
 fn phases(report: &Report) -> impl Iterator<Item = &Phase> {
     report.phases.iter().filter(|phase| !phase.is_bulk())
 }
@@ -105,7 +106,7 @@ fn list<'a>(names: impl IntoIterator<Item = &'a (impl AsRef<str> + 'a)>, none: &
     }
 }
 
-/// The settings of one runner, in the order of [`AGREEING`].
+/// The per-runner settings, in the order of [`MATCHED_SETTINGS`].
 fn asked(settings: &Labels) -> Vec<String> {
     let runners = runners(settings);
     let each = |key: &&str| {

@@ -1,4 +1,4 @@
-//! Merges the single exchanges of all runners, ordered by their end.
+//! Merges the raw per-request data of all runners, ordered by completion time.
 
 use anyhow::ensure;
 use kperf_report::{Exchanges, FailedExchange};

@@ -12,21 +12,21 @@ use super::raw;
 use crate::histogram::{self, Decoded};
 
 const GZIP: [u8; 2] = [0x1f, 0x8b];
-/// Size in bytes up to which any file may be unpacked.
+/// Any file may decompress to this size in bytes.
 const UNPACKED: usize = Kind::REPORT.max_bytes() as usize;
-/// Above that size, an unpacked file may be larger than the compressed one by this factor. Reports grow tenfold, files made to
-/// fill the memory a thousandfold.
+/// Maximum compression ratio for files that decompress to more than [`BASE_SIZE_LIMIT`]. Reports have a ratio of about
+/// 10, decompression bombs of about 1 000.
 const GROWTH: usize = 100;
 
 #[derive(Debug)]
 pub(super) struct Checked {
     pub(super) report: Report,
-    /// The histograms of its phases and distributions.
+    /// The decoded histograms of the report's phases and distributions.
     pub(super) decoded: Decoded,
 }
 
-/// Reads and checks a report in the format version that this program writes. An error completes a sentence that starts with the
-/// file's name.
+/// Parses and validates a report in the format version that this program writes. The caller prefixes errors with the
+/// name of the file.
 pub(super) fn report(file: &[u8]) -> anyhow::Result<Checked> {
     let bytes = unpacked(file)?;
     let text = kperf_text::decode(&bytes)?;
@@ -78,7 +78,7 @@ fn check_version(schema: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Fails if the JSON is obviously no report in the supported version.
+/// Fails if the JSON is clearly not a report in the supported version.
 fn check_format(text: &str) -> anyhow::Result<()> {
     const NEEDED: &str = "merging needs what `--output json=FILE` writes";
     #[derive(Deserialize)]
@@ -100,7 +100,7 @@ fn check_format(text: &str) -> anyhow::Result<()> {
     }
 }
 
-/// Checks that the totals are the sums over all phases. If they are not, the report was cut or edited.
+/// Checks that the totals equal the sums over all phases. Otherwise the report was truncated or edited.
 fn check_sums(report: &Report) -> anyhow::Result<()> {
     type Count = fn(&Series) -> u64;
     let sent: Count = |one| one.sent;
@@ -117,7 +117,7 @@ fn check_sums(report: &Report) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Checks all histograms, so that adding them up cannot fail later.
+/// Validates all histograms, so that merging them cannot fail later.
 fn check_histograms(report: &Report) -> anyhow::Result<Decoded> {
     let mut all = Vec::new();
     for phase in &report.phases {

@@ -1,4 +1,4 @@
-//! The running sum of all reports.
+//! Accumulates reports into the merged report.
 
 use std::collections::HashMap;
 
@@ -24,12 +24,13 @@ use crate::{
     sum::{SeriesSum, Times, by_name},
 };
 
-/// Most distinct phases; also most distinct distributions, plugins and limits. Further ones are left out.
+/// Maximum number of distinct phases, and likewise of distributions, plugins and thresholds. Further entries are
+/// dropped.
 const MOST: usize = 10_000;
 
 #[derive(Debug, Default)]
 pub(super) struct Sum {
-    /// The numbers of each report's runner.
+    /// One summary per report.
     pub(super) runners: Vec<RunnerLine>,
     descriptions: Texts<4>,
     labels: Facts,
@@ -41,14 +42,14 @@ pub(super) struct Sum {
     limits: InOrder<String, Option<Threshold>>,
     outcomes: Outcomes,
     periods: Periods,
-    /// True if a run was longer than its phases together.
+    /// True if the length of a run differs from the total length of its phases.
     has_more_than_phases: bool,
-    /// By name, and by number for phases with the same name.
+    /// Keyed by name, and by occurrence for phases with the same name.
     phases: InOrder<(String, usize), PhaseSum>,
     metrics: Metrics,
-    /// By name and labels. The number counts objects without a time.
+    /// Keyed by name and labels. The `u64` counts objects without a measured latency.
     distributions: InOrder<(String, Labels), (Times, u64)>,
-    /// Number of objects in the reports. Tables of objects are not merged.
+    /// Number of tracked objects in the reports. Object tables are not merged.
     objects: usize,
     verdict: Worst<LoadGeneratorStatus>,
     ended: Worst<EndState>,
@@ -58,7 +59,7 @@ pub(super) struct Sum {
 }
 
 impl Sum {
-    /// Adds a report. It must have been checked before.
+    /// Adds a report, which must already be validated.
     pub(super) fn add(&mut self, runner: &str, report: Report, decoded: &Decoded, keeps_raw: bool) {
         let line = RunnerLine::new(runner, &report);
         self.outcomes.add(runner, &report);
@@ -115,7 +116,7 @@ impl Sum {
         }
     }
 
-    /// Builds the merged report. `absent` are findings about missing reports.
+    /// Builds the merged report. `missing_reports` are the findings about missing reports.
     pub(super) fn finish(self, run_id: Option<String>, absent: Vec<Finding>) -> Merged {
         let verdict = match self.verdict.status {
             LoadGeneratorStatus::Ok if !absent.is_empty() => LoadGeneratorStatus::Degraded,
@@ -180,7 +181,7 @@ impl Sum {
             series,
             intervals: self.intervals.finish(&names),
             phases,
-            // Answers, tables of objects and other tools' documents belong to a single run, so they are not merged.
+            // Results, object tables and other tools' documents belong to a single run, so they are not merged.
             ..Report::default()
         };
         let mut runners = self.runners;
@@ -269,7 +270,7 @@ impl Sum {
     }
 }
 
-/// An id that is the same for the same runs, in any order.
+/// Derives an ID that depends on the set of runs, but not on their order.
 fn run_id_of(start_unix_us: u64, runners: &[RunnerLine]) -> String {
     // FNV-1a, because it gives the same hash in every process and version.
     let step = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);

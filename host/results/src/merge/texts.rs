@@ -1,4 +1,5 @@
-//! Collects texts from many runners, each text once with the runners that reported it.
+//! Merges the metadata of many runners (statuses, labels, findings), storing each distinct value once with the runners
+//! that reported it.
 
 use std::fmt;
 
@@ -6,12 +7,12 @@ use kperf_report::{EndState, Finding, Labels, LoadGeneratorStatus};
 
 use crate::in_order::InOrder;
 
-/// Most runners that are named.
+/// Maximum number of runners that are listed by name.
 const NAMED: usize = 3;
-/// Most distinct topics; further ones are ignored.
+/// Maximum number of distinct keys; further keys are ignored.
 const MOST: usize = 1_000;
 
-/// A list of runners: the first few names, and the number of all.
+/// A list of runners: the first few names and the total count.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     first: Vec<String>,
@@ -89,11 +90,11 @@ impl Worst<LoadGeneratorStatus> {
     }
 }
 
-/// Up to `KEPT` different texts about one topic, with their runners.
+/// Up to `N` distinct values of one key, with the runners that reported them.
 #[derive(Debug, Default)]
 pub(super) struct Texts<const KEPT: usize> {
     kept: InOrder<String, Names>,
-    /// Runners with further texts.
+    /// Runners that reported further values.
     others: Names,
 }
 
@@ -103,7 +104,7 @@ impl<const KEPT: usize> Texts<KEPT> {
         names.unwrap_or(&mut self.others).add(runner);
     }
 
-    /// The text, if all runners reported the same.
+    /// The value, if all runners reported the same one.
     pub(super) fn only(&self) -> Option<&str> {
         match self.kept.entries.as_slice() {
             [(text, _)] => Some(text),
@@ -123,7 +124,7 @@ impl<const KEPT: usize> Texts<KEPT> {
     }
 }
 
-/// Values by name, from all runners. Different values for a name are listed together.
+/// Key-value pairs from all runners. Different values of a key are joined into a list.
 #[derive(Debug, Default)]
 pub(super) struct Facts(InOrder<String, Texts<4>>);
 
@@ -140,7 +141,7 @@ impl Facts {
         }
     }
 
-    /// Adds to the sum, as long as all values are numbers.
+    /// Sums the values of a key, as long as all of them are numeric.
     pub(super) fn add_number(&mut self, runner: &str, name: &str, value: &str) {
         let Some(texts) = self.0.entry(name.to_owned(), MOST) else {
             return;
@@ -161,7 +162,8 @@ impl Facts {
     }
 }
 
-/// Findings by severity and code. Findings with the same code only differ in their numbers, so a few texts are enough.
+/// Findings grouped by severity and code. Findings with the same code differ only in their figures, so a few messages
+/// per group are enough.
 #[derive(Debug, Default)]
 pub(super) struct Findings(InOrder<(String, String), Texts<3>>);
 
@@ -173,7 +175,7 @@ impl Findings {
         }
     }
 
-    /// Returns the findings as sentences. If all `runners` reported the same text, they are not named.
+    /// Returns the merged findings. Each message names its runners, unless all `runners` reported it.
     pub(super) fn finish(self, runners: u64) -> Vec<Finding> {
         let mut findings = Vec::new();
         for ((severity, code), texts) in self.0.entries {

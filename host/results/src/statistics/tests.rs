@@ -38,7 +38,7 @@ fn shares_are_those_of_printed_tables() {
 
 #[test]
 fn known_samples() {
-    // Five samples with a standard deviation of √2.5: the half width is t(4) · √2.5 / √5.
+    // Five samples with a standard deviation of √2.5: the half-width is t(4) · √2.5 / √5.
     let e = estimate(&[1.0, 2.0, 3.0, 4.0, 5.0]).unwrap();
     assert_eq!((e.samples, e.mean, e.min, e.max), (5, 3.0, 1.0, 5.0));
     assert!((e.ci95.unwrap() - 1.963_24).abs() < 1e-4, "{e:?}");

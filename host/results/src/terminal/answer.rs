@@ -1,16 +1,16 @@
-//! The first block of the summary: how the run ended, its limits, how far its numbers can be trusted, and findings.
+//! The first block of the summary: the result, the thresholds, the load generator's status, and the findings.
 
 use kperf_report::{self as report, LoadGeneratorStatus, Outcome, Severity};
 use kperf_text::{Amount, Page};
 
 use super::{in_unit, with_prefix};
 
-/// Most limits shown that were kept, and most that were not.
+/// Maximum number of passed thresholds, and of failed thresholds, to show.
 const MAX_KEPT: usize = 5;
 const MAX_MISSED: usize = 12;
-/// Most warnings and errors shown.
+/// Maximum number of warnings and errors to show.
 const MAX_PROBLEMS: usize = 10;
-/// Most other findings shown.
+/// Maximum number of informational findings to show.
 const MAX_NOTES: usize = 5;
 
 pub(super) fn write(report: &report::Report, out: &mut Page) {
@@ -51,7 +51,7 @@ fn write_answer(answer: &report::Answer, out: &mut Page) {
     writeln!(out, "{word:<14} {}", answer.message);
 }
 
-/// A note that a run has numbers although it did not complete.
+/// A note for an incomplete run that has measurements; otherwise empty.
 fn measured(report: &report::Report) -> &'static str {
     if report.phases.is_empty() && report.distributions.is_empty() {
         ""
@@ -60,7 +60,7 @@ fn measured(report: &report::Report) -> &'static str {
     }
 }
 
-/// Lists the limits, starting with those that were missed.
+/// Lists the thresholds, failed thresholds first.
 fn write_thresholds(report: &report::Report, out: &mut Page) {
     let (kept, missed): (Vec<_>, Vec<_>) = report.thresholds.iter().partition(|one| one.passed);
     for (all, most, word, what) in [

@@ -1,4 +1,4 @@
-//! Shows loads and a benchmark's changes: a single load in full, several as a table.
+//! Renders loads and bulk operations: a single load in detail, several loads as a table.
 
 use kperf_load::result::counter;
 use kperf_report as report;
@@ -7,10 +7,10 @@ use kperf_text::{Page, bytes, seconds, time};
 use super::{indented, quantiles, width};
 use crate::measured::per_second;
 
-/// Most rows in a table. The last ones are shown, because a search has its result in the last loads.
+/// Maximum number of rows in a table. The last rows are shown, because the result of a search is in its last loads.
 const MAX_ROWS: usize = 16;
 const MAX_ERRORS: usize = 6;
-/// Most series shown for a single load.
+/// Maximum number of series to show for a single load.
 const MAX_SERIES: usize = 12;
 
 pub(super) fn write_loads(report: &report::Report, out: &mut Page) {
@@ -198,7 +198,8 @@ fn write_latency(series: &report::Series, out: &mut Page) {
     }
 }
 
-/// A table with one row for all phases of the same name, because a benchmark may have hundreds.
+/// Writes a table with one row per phase name. Phases with the same name are summed, because a benchmark may have
+/// hundreds.
 fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
     let mut names: Vec<&str> = Vec::new();
     for phase in phases {
@@ -224,7 +225,7 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
         let sum =
             |count: fn(&report::Phase) -> u64| of_name.iter().map(|one| count(one)).sum::<u64>();
         let sent = sum(|phase| phase.overall.sent);
-        // Percentiles cannot be added up. The report has them for each phase.
+        // Percentiles cannot be summed. The report has them for each phase.
         let times = match of_name.as_slice() {
             [one] => quantiles(&one.overall.response_time, &[0.5, 0.99, 1.0]),
             _ => format!(" {:>9}", "-").repeat(3),

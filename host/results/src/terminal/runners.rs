@@ -1,11 +1,11 @@
-//! Shows merged reports: a row for each runner, and how far apart the runners started.
+//! Renders the runners of a merged report: one row per runner, and the start skew.
 
 use kperf_report as report;
 use kperf_text::{Page, seconds};
 
 use crate::merge::line;
 
-/// Most rows shown; the report has more.
+/// Maximum number of rows to show; the report has more.
 const SHOWN: usize = 20;
 
 #[derive(Default)]
@@ -18,7 +18,7 @@ struct Line<'a> {
     offset_seconds: f64,
 }
 
-/// True if a metric is shown in the table of runners, or in its title.
+/// True if a metric is shown in the runner table or its title.
 pub(super) fn is_line(metric: &report::Metric) -> bool {
     metric.name.starts_with("runner_")
         || matches!(
@@ -73,14 +73,14 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     writeln!(out);
 }
 
-/// Rows in the order of the metrics.
+/// Builds the rows, in the order of the metrics.
 fn lines(metrics: &[report::Metric]) -> Vec<Line<'_>> {
     let mut lines: Vec<Line<'_>> = Vec::new();
     for metric in metrics.iter().filter(|metric| is_line(metric)) {
         let Some(runner) = metric.labels.get("runner") else {
             continue;
         };
-        // The metrics of one runner follow each other, so a new name starts a new row.
+        // The metrics of one runner are contiguous, so a new name starts a new row.
         if lines.last().is_none_or(|line| line.runner != runner) {
             lines.push(Line {
                 runner,
@@ -102,7 +102,7 @@ fn lines(metrics: &[report::Metric]) -> Vec<Line<'_>> {
     lines
 }
 
-/// The rows to show, in their order. If there are too many, those with the most severe problems.
+/// Selects the rows to show, preferring those with the most severe problems. Preserves their order.
 fn shown<'a, 'b>(lines: &'b [Line<'a>]) -> Vec<&'b Line<'a>> {
     let mut order: Vec<(usize, &Line<'_>)> = lines.iter().enumerate().collect();
     if lines.len() > SHOWN {

@@ -1,19 +1,19 @@
-//! Shows the server's own metrics, whose names begin with `server_`.
+//! Renders the server-side metrics, whose names start with `server_`.
 
 use kperf_report as report;
 
 use super::{in_unit, indented, number, width};
 use kperf_text::{Page, bytes, seconds};
 
-/// Label of a quantile for which only a bound is known. Its value is `at-most` or `above`, and refers to the metric's value.
+/// Label of a quantile for which only a bound is known. Its value, `at-most` or `above`, qualifies the metric's value.
 pub const BOUND: &str = "bound";
 
-/// Most kinds of requests shown; the report has all.
+/// Maximum number of request types to show; the report has all of them.
 const MAX_REQUESTS: usize = 12;
-/// Most rows of anything else.
+/// Maximum number of rows in each other section.
 const MAX_ROWS: usize = 3;
 
-/// True for a metric that the server measured itself.
+/// True for a server-side metric.
 pub(super) fn is_server(metric: &report::Metric) -> bool {
     metric.name.starts_with("server_")
 }
@@ -55,7 +55,7 @@ impl<'a> Metrics<'a> {
     }
 }
 
-/// Formats a quantile, or its bound if the server's histograms are too coarse for more.
+/// Formats a quantile, or its bound if the server's histogram is too coarse for a value.
 fn quantile(metric: &report::Metric) -> String {
     let sign = match label(metric, BOUND) {
         "at-most" => "≤ ",
@@ -146,7 +146,7 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
         let failed: f64 = metrics
             .named("server_requests_failed")
             .filter(|metric| has_labels(metric, &labels))
-            // Start at 0.0, because the sum of no numbers is -0.0 in Rust.
+            // Start at 0.0, because an empty `f64` sum is -0.0 in Rust.
             .fold(0.0, |sum, metric| sum + metric.value);
         writeln!(
             out,
@@ -161,7 +161,8 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
     super::write_more(rows.len(), MAX_REQUESTS, "kinds of requests", out);
 }
 
-/// Shows long waits in the server's queues. Short ones are left out, as every request passes through a queue.
+/// Writes long waits in the API Priority and Fairness (APF) queues. Short waits are omitted, because every request
+/// passes through a queue.
 fn write_waits(metrics: &Metrics<'_>, out: &mut Page) {
     const WORTH_SECONDS: f64 = 0.005;
     let waited = metrics
@@ -183,7 +184,7 @@ fn write_waits(metrics: &Metrics<'_>, out: &mut Page) {
     }
 }
 
-/// Shows the priority levels that were busy, on average over the run.
+/// Writes the priority levels with a high average seat utilisation during the run.
 fn write_levels(metrics: &Metrics<'_>, out: &mut Page) {
     const BUSY_SHARE: f64 = 0.1;
     let busy = metrics.named("server_seats_used");
@@ -226,7 +227,7 @@ fn write_webhooks(metrics: &Metrics<'_>, out: &mut Page) {
     }
 }
 
-/// Shows the size of what is stored, and watches that the server ended.
+/// Writes etcd request latencies, the database size, and the watches that the server terminated.
 fn write_etcd(metrics: &Metrics<'_>, out: &mut Page) {
     let rows: Vec<&report::Metric> = metrics.named("server_etcd_requests").collect();
     for row in rows.iter().take(MAX_ROWS) {

@@ -1,4 +1,4 @@
-//! A report in which every text tries to look like output of this program.
+//! Tests of the summary, with a report in which every text imitates the summary's own lines.
 
 use std::time::SystemTime;
 
@@ -92,7 +92,7 @@ fn no_text_from_outside_passes_for_a_line_of_ours() {
     let odd = text.chars().find(|c| c.is_control() && *c != '\n');
     assert_eq!(odd, None, "{text:?}");
     let begins = |word: &str| text.lines().filter(|line| line.starts_with(word)).count();
-    // One of each comes from the report itself.
+    // The summary itself has one line of each kind.
     assert_eq!((begins("verdict"), begins("threshold")), (1, 1), "{text}");
     assert!(text.contains("\nthreshold      MISSED  verdict "), "{text}");
     assert!(
@@ -140,7 +140,7 @@ fn whatever_was_measured_fits_two_screens_and_begins_with_the_answer() {
     let text = render(&whole);
     assert!(text.lines().count() <= MAX_LINES + 1, "{text}");
     assert!(text.starts_with("ended "), "{text}");
-    // The last loads are shown, because a search has its result there.
+    // The last loads are shown, because they contain the result of a search.
     assert!(text.contains("\n  load-49 "), "{text}");
     assert!(!text.contains("\n  load-0 "), "{text}");
 }

@@ -1,4 +1,4 @@
-//! Parses the text of a limit. Errors say where the problem is, and what is allowed there.
+//! Parses threshold expressions. Errors give the position of the problem and the expected input.
 
 use kperf_formats::go_duration;
 use thiserror::Error;
@@ -9,9 +9,9 @@ use super::{Clock, Comparison, Selector, Statistic, Subject, ThresholdSpec, Unit
 #[error("threshold `{expression}`, at character {column}: {message}")]
 pub struct ParseError {
     pub expression: String,
-    /// Position of the problem in characters, from 1.
+    /// 1-based position of the problem, in characters.
     pub column: usize,
-    /// What is wrong, and what is allowed.
+    /// The problem and the expected input.
     pub message: String,
 }
 
@@ -19,7 +19,7 @@ const MAX_BYTES: usize = 4096;
 
 const STATISTICS: &str = "p50 (or any other percentile), min, max, mean, count or missing";
 
-/// With `may_lack_limit`, the comparison and the number may be missing. Every value is then within the limit.
+/// Parses an expression. With `is_limit_optional`, the operator and the limit may be omitted; every value then passes.
 pub(super) fn spec(expression: &str, may_lack_limit: bool) -> Result<ThresholdSpec, ParseError> {
     let mut reader = Reader {
         text: expression,
@@ -45,7 +45,7 @@ pub(super) fn spec(expression: &str, may_lack_limit: bool) -> Result<ThresholdSp
     })
 }
 
-/// The text, and the position up to which it was read, in bytes.
+/// The input, and the current position in bytes.
 struct Reader<'a> {
     text: &'a str,
     at: usize,
@@ -85,7 +85,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// An error that begins with the word at its position.
+    /// An error that quotes the token at `position`, followed by `expected`.
     fn unexpected(&self, at: usize, why: &str) -> ParseError {
         let rest = self.text.get(at..).unwrap_or_default().trim_start();
         let word: String = rest
@@ -142,7 +142,7 @@ impl<'a> Reader<'a> {
         Ok(Subject::Named(selector))
     }
 
-    /// Reads a text in quotes. `\"` stands for a quotation mark and `\\` for a backslash.
+    /// Parses a quoted string. `\"` and `\\` are escapes for a quotation mark and a backslash.
     fn quoted(&mut self) -> Result<String, ParseError> {
         let start = self.at;
         let mut text = String::new();

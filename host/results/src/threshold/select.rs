@@ -1,11 +1,11 @@
-//! Finds the values in a report that a limit refers to.
+//! Selects the values in a report that a threshold refers to.
 
 use kperf_report::{Counts, Distribution, Labels, Metric, Report, Series};
 
 use super::Measured;
 
-/// Selects series, distributions or metrics by name, and by labels, which must all match. Without both, selects all requests
-/// together.
+/// Selects series, distributions or metrics by name and labels; all labels must match. An empty selector selects the
+/// total of all requests.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct Selector {
     pub(super) name: Option<String>,
@@ -13,7 +13,7 @@ pub(super) struct Selector {
 }
 
 impl Selector {
-    /// Series with exactly this name; all requests together if the selector is empty.
+    /// The series with exactly this name, or the overall series if the selector is empty.
     pub(super) fn series<'a>(&self, whole: &'a Report) -> Vec<&'a Series> {
         if *self == Self::default() {
             return vec![&whole.overall];
@@ -38,7 +38,7 @@ impl Selector {
             .filter(|one| self.is_named(&one.name) && self.has_labels(&one.labels))
     }
 
-    /// Metrics of the run; if it has none with this name, those of its phases.
+    /// The matching metrics of the run or, if there are none, those of its phases.
     pub(super) fn metrics(&self, whole: &Report) -> Vec<Measured> {
         let matching = |metrics: &[Metric]| -> Vec<Measured> {
             metrics
@@ -58,7 +58,7 @@ impl Selector {
         phases.flat_map(|one| matching(&one.metrics)).collect()
     }
 
-    /// A counter by name; none if the selector has labels, as counters have none.
+    /// A counter by name; `None` if the selector has labels, because counters have no labels.
     pub(super) fn counter(&self, whole: &Report) -> Option<Measured> {
         if !self.labels.is_empty() || whole.phases.is_empty() {
             return None;
@@ -92,7 +92,7 @@ impl Selector {
         self.name.as_ref().is_some_and(|asked| is_same(asked, name))
     }
 
-    /// A missing label counts as an empty one.
+    /// A missing label matches the empty value.
     fn has_labels(&self, labels: &Labels) -> bool {
         let mut asked = self.labels.iter();
         asked.all(|(name, text)| {
@@ -102,7 +102,7 @@ impl Selector {
     }
 }
 
-/// `-` and `_` are the same in names, because formats differ in which they use.
+/// Compares names, treating `-` and `_` as equal, because formats differ in which they use.
 pub(super) fn is_same(one: &str, other: &str) -> bool {
     let plain = |c| if c == '_' { '-' } else { c };
     one.chars().map(plain).eq(other.chars().map(plain))

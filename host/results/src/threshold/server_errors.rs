@@ -18,8 +18,8 @@ const CLOSED_BY_SERVER: [&str; 4] = [
 ];
 
 impl ThresholdSpec {
-    /// True if this is an upper bound on errors that is exceeded even if every request that timed out or was never sent had
-    /// succeeded.
+    /// True if this threshold is an upper bound on errors, and fails even if every request that timed out or was never
+    /// sent had succeeded.
     pub(crate) fn fails_on_server_errors(&self, report: &Report) -> bool {
         if !matches!(self.comparison, Comparison::AtMost | Comparison::Below)
             && (self.comparison != Comparison::Equal || self.limit != 0.0)

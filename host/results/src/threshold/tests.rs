@@ -118,7 +118,7 @@ fn judged(expression: &str) -> Threshold {
     one
 }
 
-/// Each case: the expression, the measured value, its unit, and whether the limit is kept.
+/// Each case: the expression, the measured value, its unit, and whether the threshold passes.
 #[test]
 fn limits_are_judged_by_what_was_measured() {
     for (expression, measured, unit, passed) in [
@@ -147,7 +147,7 @@ fn limits_are_judged_by_what_was_measured() {
         ("\"GET /x\" errors ratio < 50%", 0.5, "ratio", false),
         ("pod_startup{set=\"\"} p99 <= 5s", 5.0, "seconds", true),
         ("pod-startup p99 <= 5s", 6.0, "seconds", false),
-        // Two of three stateless pods have no time.
+        // Two of the three stateless pods have no measured latency.
         ("pod_startup p99 >= 5s", 5.0, "seconds", false),
         ("pod_startup count >= 1", 0.0, "count", false),
         ("pod_startup missing == 0", 2.0, "count", false),
@@ -361,8 +361,8 @@ fn times_of_a_few_successes_keep_no_limit() {
     }
 }
 
-/// 1000 requests were sent and one failed. Each case: the dropped arrivals, the expression, the measured value, and whether the
-/// limit is kept.
+/// 1000 requests were sent and one failed. Each case: the number of dropped requests, the expression, the measured
+/// value, and whether the threshold passes.
 #[test]
 fn arrivals_that_were_never_sent_are_errors_without_an_answer() {
     for (dropped, expression, measured, passed) in [
@@ -380,7 +380,7 @@ fn arrivals_that_were_never_sent_are_errors_without_an_answer() {
         let mut whole = whole();
         let mut short = phase(&[("dropped", dropped)], Vec::new());
         (short.overall, short.series) = (whole.overall.clone(), whole.series.clone());
-        // Arrivals that another phase dropped do not count for these series.
+        // Requests that another phase dropped do not count for these series.
         let mut other = phase(&[("dropped", 9_000)], Vec::new());
         other.overall.sent = 1;
         whole.phases = if expression.starts_with('"') {

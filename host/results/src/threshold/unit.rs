@@ -1,8 +1,8 @@
-//! Units of limits, and conversion of measured values to them.
+//! Units of thresholds, and conversion of measured values to them.
 
 use super::Measured;
 
-/// Base unit of a limit.
+/// Base unit of a threshold's limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum Unit {
     Seconds,
@@ -13,8 +13,8 @@ pub(super) enum Unit {
 }
 
 impl Unit {
-    /// Converts a measured value to this unit; none if it measures something else. A limit without a unit uses the unit of the
-    /// measured value.
+    /// Converts a measured value to this unit; `None` if the units are incompatible. A limit without a unit takes the
+    /// unit of the measured value.
     pub(super) fn convert(self, measured: &Measured) -> Option<Measured> {
         let unit = match self {
             Self::Plain => measured.unit.as_str(),
@@ -26,7 +26,7 @@ impl Unit {
         })
     }
 
-    /// How many of the other unit make one of this unit; none if they measure different things.
+    /// The divisor that converts a value in `unit` to this unit; `None` if the units are incompatible.
     pub(super) fn parts(self, unit: &str) -> Option<f64> {
         match (self, unit) {
             (Self::Plain, _)

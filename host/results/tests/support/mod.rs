@@ -1,5 +1,5 @@
-//! Makes report documents for tests and the benchmark, in the format of the `json` exporter. Documents of real runs are merged
-//! in the tests of the `kperf-host` binary.
+//! Generates report documents for the tests and the benchmark, in the format of the `json` exporter. Reports of real
+//! runs are merged in the tests of the `kperf-host` binary.
 
 #![allow(
     dead_code,
@@ -11,7 +11,7 @@ use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_load::histogram::{TimeHistogram, encode};
 use serde_json::{Value, json};
 
-/// A simple random generator, with the same values in each run.
+/// A simple deterministic random number generator.
 pub(crate) struct Random(u64);
 
 impl Random {
@@ -27,14 +27,14 @@ impl Random {
         (self.0 >> 33) % limit.max(1)
     }
 
-    /// A time from 300 µs to some hundred ms; most are short, as for real latencies.
+    /// A latency from 300 µs to 300 ms, skewed towards short values like real latencies.
     pub(crate) fn latency_ns(&mut self) -> u64 {
         let unit = self.below(1 << 24) as f64 / (1_u64 << 24) as f64;
         (300_000.0 * 1000_f64.powf(unit.powi(4))) as u64
     }
 }
 
-/// A request that was answered or failed.
+/// A completed request, successful or failed.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Exchange {
     pub(crate) series: usize,
@@ -64,7 +64,7 @@ pub(crate) fn exchanges(random: &mut Random, count: usize) -> Vec<Exchange> {
     (0..count).map(each).collect()
 }
 
-/// The data for a document.
+/// The input for one report document.
 pub(crate) struct Run<'a> {
     pub(crate) id: &'a str,
     pub(crate) start_unix_us: u64,

@@ -1,4 +1,4 @@
-//! `kperf:benchmark/cluster`: namespaces and objects, one by one and in bulks.
+//! `kperf:benchmark/cluster`: single and bulk operations on namespaces and objects.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
@@ -38,16 +38,16 @@ host_functions! {
     }
 }
 
-/// A bulk that is dropped before [`BulkHandle::finish`] must stop sending.
+/// A bulk operation. If it is dropped before [`BulkHandle::finish`], it must stop sending.
 #[async_trait]
 pub trait BulkHandle: Send {
-    /// Adds changes to the bulk; waits while its queue is full.
+    /// Queues actions; waits while the queue is full.
     async fn push(&mut self, actions: Vec<Action>) -> Result<(), Failure>;
     async fn finish(self: Box<Self>) -> Result<BulkOutcome, Failure>;
 }
 
-/// A plugin's bulk, or the reason why the host could not open it. The constructor in the WIT cannot fail, so the bulk's other
-/// functions return that failure.
+/// A plugin's bulk operation, or the reason why the host could not start it. The WIT constructor cannot fail, so the
+/// other methods of the resource return that failure.
 pub type OpenBulk = Result<Box<dyn BulkHandle>, Failure>;
 
 impl cluster::HostBulk for Guest {
@@ -84,7 +84,7 @@ impl cluster::HostBulk for Guest {
     }
 }
 
-/// A webhook whose handle is dropped must go on answering: objects that are deleted after the run may need it.
+/// A webhook must keep responding after its handle is dropped: deleting objects after the run may still invoke it.
 pub trait WebhookHandle: Send {
     fn client_config(&self) -> String;
     fn delay(&self, ms: u64);

@@ -1,4 +1,4 @@
-//! Code shared by all interfaces of benchmarks.
+//! Code shared by all benchmark interfaces.
 
 use std::sync::{Arc, atomic::Ordering::Relaxed};
 
@@ -10,10 +10,11 @@ use crate::{
     guest::Guest,
 };
 
-/// Declares the trait that a host implements for an interface, and forwards the plugin's calls to it. Functions are written as
-/// in the WIT. If a host does not implement a function, calls of it are refused.
+/// Declares the trait that a host implements for an interface, and forwards the plugin's calls to it. Functions are
+/// written as in the WIT. By default, each function is rejected as unsupported.
 ///
-/// Functions under `also` are only declared. The interface's own file calls them, in its resources and under `impl`.
+/// Functions under `also` are declared but not forwarded. The interface's module calls them from its resources and from
+/// the `impl` section.
 macro_rules! host_functions {
     (
         $(#[$attribute:meta])*
@@ -46,14 +47,14 @@ macro_rules! host_functions {
     };
 }
 
-/// Explains why a call was refused that the host does not implement.
+/// Supplies the failure for calls of functions that the host does not implement.
 pub trait Refuse: Send + Sync {
     fn refuse(&self, function: &str) -> Failure {
         failure("failed", format!("this host has no function `{function}`"))
     }
 }
 
-/// What a refused call returns. Functions that cannot return a failure do nothing.
+/// The return value of an unsupported call. Functions that cannot return a failure return an empty value.
 pub(super) trait Answer {
     fn refused(why: impl FnOnce() -> Failure) -> Self;
 }
@@ -81,7 +82,7 @@ impl Answer for u64 {
 }
 
 impl Guest {
-    /// The host of the benchmark. Every call of the host goes through here, and ends the time that counts as computing.
+    /// Returns the benchmark's host. Every host call goes through this method, which resets the compute time.
     pub(super) fn host(&mut self) -> wasmtime::Result<Arc<dyn BenchmarkHost>> {
         let Some(benchmark) = &mut self.benchmark else {
             return Err(wasmtime::Error::msg("only a benchmark has this function"));
@@ -90,7 +91,7 @@ impl Guest {
         Ok(Arc::clone(&benchmark.host))
     }
 
-    /// Returns a handle to a resource, if the host could open it.
+    /// Adds a resource to the table and returns its handle, or passes on the host's failure to open it.
     pub(super) fn give<T: Send + 'static>(
         &mut self,
         opened: Result<T, Failure>,
@@ -101,7 +102,7 @@ impl Guest {
         }
     }
 
-    /// Looks up the resource behind a handle. Counts as a call of the host.
+    /// Looks up the resource behind a handle. Counts as a host call.
     pub(super) fn opened<T: 'static>(&mut self, handle: &Resource<T>) -> wasmtime::Result<&mut T> {
         self.host()?;
         Ok(self.table.get_mut(handle)?)

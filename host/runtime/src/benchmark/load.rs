@@ -1,4 +1,4 @@
-//! `kperf:benchmark/load`: loads that run while the benchmark goes on.
+//! `kperf:benchmark/load`: load phases that run concurrently with the benchmark.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
@@ -19,7 +19,7 @@ host_functions! {
     }
 }
 
-/// A load that is dropped before its end must stop sending.
+/// A load that is dropped before it ends must stop sending.
 #[async_trait]
 pub trait LoadHandle: Send {
     async fn ended_within(&mut self, timeout_ms: u64) -> Result<bool, Failure>;

@@ -51,7 +51,7 @@ host_functions! {
     }
 }
 
-/// A program goes on until the run ends, even if its handle is dropped.
+/// A program keeps running until the run ends, even if its handle is dropped.
 #[async_trait]
 pub trait ProgramHandle: Send {
     async fn wait(&mut self, timeout_ms: u64) -> Result<ProgramEnd, Failure>;

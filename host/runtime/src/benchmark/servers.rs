@@ -1,4 +1,4 @@
-//! `kperf:benchmark/servers`: metrics of API servers, and whether they are ready.
+//! `kperf:benchmark/servers`: metrics and readiness of API servers.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;
@@ -19,7 +19,7 @@ host_functions! {
 pub trait ReadingHandle: Send {
     async fn answered(&self) -> Result<Vec<Answered>, Failure>;
     async fn measures(&self) -> Result<Vec<Measure>, Failure>;
-    /// Like `run.judge`, with the metrics of this reading.
+    /// Evaluates thresholds like `run.judge`, using the metrics of this reading.
     async fn judge(&self, part: String, limits: Vec<String>) -> Result<Vec<Judged>, Failure>;
 }
 

@@ -1,4 +1,4 @@
-//! `kperf:benchmark/tracking`: follows many objects through milestones.
+//! `kperf:benchmark/tracking`: tracks when objects reach milestones.
 
 use wasmtime::component::Resource;
 use wasmtime_wasi::async_trait;

@@ -117,14 +117,14 @@ fn a_directory_open_to_others_is_not_used() {
     assert!(Cache::open(file, &fixture.engine).is_none());
 }
 
-/// Makes a file look as if it had not been used for the longest time.
+/// Sets the modification time of a file to the Unix epoch, so that it is evicted first.
 fn age(path: &Path) {
     let file = File::options().write(true).open(path).unwrap();
     file.set_modified(SystemTime::UNIX_EPOCH).unwrap();
 }
 
 impl Fixture {
-    /// Runs the clean-up that follows the storing of an entry, with another size limit.
+    /// Runs the eviction that follows [`Cache::store`], with a custom size limit.
     fn remove_oldest(&self, max_bytes: u64) {
         let folder = &self.cache.directory;
         remove_oldest(folder, &self.path(), max_bytes, is_name, is_entry);
@@ -146,7 +146,7 @@ fn the_longest_unused_entries_go_first() {
     assert!(fixture.path().exists(), "the newest entry stays");
 }
 
-/// The user may choose any folder for the cache, even one with other files in it.
+/// The user may choose any directory for the cache, even a directory that contains other files.
 #[test]
 fn files_of_the_user_neither_go_nor_count() {
     let fixture = Fixture::stored();
@@ -157,7 +157,7 @@ fn files_of_the_user_neither_go_nor_count() {
     let own = [
         folder.join("thesis.odt"),
         folder.join("a.code"),
-        // A file that is named like an entry, but is none.
+        // An unrelated file that is named like an entry.
         fixture.cache.path(&"1".repeat(64)),
     ];
     for path in &own {
@@ -174,7 +174,7 @@ fn files_of_the_user_neither_go_nor_count() {
     assert!(own.iter().all(|path| path.exists()), "{own:?}");
 }
 
-/// This name and this magic number were used by a released version, so they must stay.
+/// A released version used this name format and these magic bytes, so both must still be recognised.
 #[test]
 fn what_older_versions_wrote_goes_in_time() {
     let fixture = Fixture::stored();

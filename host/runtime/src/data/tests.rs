@@ -2,7 +2,7 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
 use super::*;
 
-/// A file of zeros: its length, and how often it was opened.
+/// A file of zeros: its length, and the number of times it was opened.
 #[derive(Debug, Default)]
 struct Zeros(u64, AtomicUsize);
 

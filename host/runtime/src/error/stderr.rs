@@ -1,6 +1,7 @@
-//! Finds the reason of a failure in a plugin's standard error, as the runtimes of Rust, JavaScript, Python and Go write it.
+//! Extracts the reason for a failure from a plugin's stderr, in the formats of the Rust, JavaScript, Python and Go
+//! runtimes.
 
-/// The part of standard error that best explains why a plugin failed.
+/// Returns the part of stderr that best explains why a plugin failed.
 pub(super) fn reason(stderr: &str) -> Option<String> {
     let lines = stderr.lines().filter(|line| !line.trim().is_empty());
     let lines: Vec<&str> = lines.filter(|line| !line.starts_with("note:")).collect();
@@ -8,7 +9,7 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
         let of_go = lines.iter().find(|line| line.starts_with("panic: "));
         return of_go.or(lines.last()).map(|line| (*line).to_owned());
     };
-    // The interpreters of Python and JavaScript are wrapped in Rust, which panics after an exception.
+    // The Python and JavaScript interpreters are wrapped in Rust code, which panics after an exception.
     let (before, panic) = lines.split_at(at);
     let (place, message) = panic.split_first()?;
     let message = message.join(" ");
@@ -22,7 +23,7 @@ pub(super) fn reason(stderr: &str) -> Option<String> {
     })
 }
 
-/// The exception, and the innermost place of its traceback.
+/// Returns the exception and the innermost frame of its traceback.
 fn of_python(lines: &[&str]) -> Option<String> {
     let at = lines.iter().rposition(|line| line.starts_with("  File "))?;
     let (place, rest) = lines.get(at..)?.split_first()?;
@@ -31,7 +32,8 @@ fn of_python(lines: &[&str]) -> Option<String> {
     Some(format!("{} ({})", exception.join(" "), place.trim()))
 }
 
-/// componentize-qjs prints an exception with Rust's `Debug`, and of a value of the wrong type only the type that it expected.
+/// componentize-qjs prints an exception with Rust's `Debug`. For a value of the wrong type it prints only the expected
+/// type.
 fn of_javascript(place: &str, message: &str) -> Option<String> {
     if place.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
         return Some(format!(

@@ -4,7 +4,7 @@ fn component(text: &str) -> Vec<u8> {
     wat::parse_str(text).unwrap()
 }
 
-/// Makes a component that imports and exports empty interfaces with these names.
+/// Builds a component that imports and exports empty interfaces with these names.
 fn with(imports: &[&str], exports: &[&str]) -> Vec<u8> {
     let mut text = "(component\n".to_owned();
     for import in imports {
@@ -134,7 +134,7 @@ fn versions_say_what_is_needed_and_what_is_offered() {
             .contains("needs kperf:core/logging@0.1.3, this host offers 0.1.0"),
         "{error}"
     );
-    // A later patch version only adds functions to import. What the plugin exports is the same.
+    // A later patch version only adds importable functions; the plugin's exports are unchanged.
     inspect(
         "x",
         &with(&[], &[IDENTITY, "kperf:workload/generator@0.1.7"]),

@@ -1,5 +1,5 @@
-//! A monotonic clock for plugins whose runs must be repeatable. wasmtime's interface for clocks is not enough, because it only
-//! asks for the time, and does not report when a plugin sleeps.
+//! A virtual monotonic clock for plugins whose runs must be reproducible. wasmtime's clock trait is not enough, because
+//! it only queries the time and does not report when a plugin sleeps.
 
 use std::{
     sync::{
@@ -19,11 +19,11 @@ use wasmtime_wasi::{
 use crate::guest::Guest;
 
 const MICROSECOND: u64 = 1000;
-/// Longest sleep, which outlasts any run. Later times cannot be represented on every system.
+/// Maximum sleep, which outlasts any run. Later instants cannot be represented on every system.
 const LONGEST_WAIT: Duration = Duration::from_secs(365 * 24 * 60 * 60);
 
-/// The plugin's time in nanoseconds. It advances by the time that the plugin sleeps, and by a microsecond with each reading, so
-/// that a loop which waits for a certain time ends.
+/// The plugin's virtual time in nanoseconds. It advances by the time that the plugin sleeps, and by one microsecond on
+/// each read, so that a busy-wait loop terminates.
 #[derive(Clone, Default)]
 pub(crate) struct Clock(Arc<AtomicU64>);
 
@@ -36,10 +36,10 @@ impl Clock {
 /// Ready when the clock has reached `time`.
 struct Timer {
     time: u64,
-    /// `time` on the machine's clock.
+    /// The real instant that corresponds to `time`.
     moment: Instant,
     clock: Clock,
-    /// Set to 0 after the wait, since time spent sleeping does not count as computing.
+    /// Reset to 0 after the wait, since sleeping does not count as compute time.
     epochs_computing: Option<Arc<AtomicU64>>,
 }
 

@@ -1,7 +1,7 @@
-//! `wasi:io` for calls on a shard's thread, which must not block: everything that a plugin waits for is ready at once.
+//! `wasi:io` for calls on a shard's thread, which must not block: every pollable is ready immediately.
 //!
-//! This replaces the synchronous functions of wasmtime-wasi that may block. They start a tokio runtime, which panics on a
-//! thread that already runs one.
+//! This replaces the synchronous functions of wasmtime-wasi that may block. They start a tokio runtime, which panics on
+//! a thread that is already inside a runtime.
 
 use wasmtime::{
     StoreContextMut,

@@ -1,5 +1,4 @@
-//! Standard output and error of a plugin. Both go to the log, and the last part of standard error is also kept to explain a
-//! failure.
+//! A plugin's stdout and stderr. Both are logged, and the tail of stderr is also retained to explain failures.
 
 use std::{
     collections::VecDeque,
@@ -15,11 +14,11 @@ use wasmtime_wasi::{
 
 use crate::log::Log;
 
-/// Standard output or standard error.
+/// Captures stdout or stderr.
 #[derive(Clone)]
 pub(crate) struct Printed {
     pub(crate) log: Log,
-    /// The last part of standard error; `None` for standard output.
+    /// The tail of stderr; `None` for stdout.
     pub(crate) tail: Option<Tail>,
 }
 
@@ -30,7 +29,7 @@ impl IsTerminal for Printed {
 }
 
 impl StdoutStream for Printed {
-    /// Only WASI 0.3 uses this, and no plugin does.
+    /// Only WASI 0.3 calls this method, and no plugin uses WASI 0.3.
     fn async_stream(&self) -> Box<dyn tokio::io::AsyncWrite + Send + Sync> {
         Box::new(tokio::io::sink())
     }
@@ -78,7 +77,7 @@ impl Tail {
         }
     }
 
-    /// The text without Rust's advice to set `RUST_BACKTRACE`, as plugins have no environment variables.
+    /// Returns the text without Rust's advice to set `RUST_BACKTRACE`, as plugins have no environment variables.
     pub(crate) fn text(&self) -> String {
         let mut bytes = self.bytes.lock().unwrap_or_else(PoisonError::into_inner);
         let text = String::from_utf8_lossy(bytes.make_contiguous());

@@ -5,7 +5,7 @@ use wasmtime_wasi::p2::bindings::random::random::Host as _;
 use super::*;
 use crate::limits::Limits;
 
-/// Random bytes as an instance receives them, in pieces as long as a UUID.
+/// The random bytes that an instance receives, in UUID-sized chunks.
 fn drawn(run: u64, phase: u64, shard: u64) -> Vec<Vec<u8>> {
     let seed = Seed { run, phase, shard };
     let mut guest = Guest::new("x", &Arc::new(Limits::default()), Some(seed));

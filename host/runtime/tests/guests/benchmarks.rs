@@ -26,7 +26,7 @@ impl ServersHost for Nothing {}
 impl PrometheusHost for Nothing {}
 impl RunHost for Nothing {}
 
-/// A host that accepts the objects which every test benchmark creates first.
+/// A host that accepts the objects that every test benchmark creates first.
 struct Cluster;
 
 impl Refuse for Cluster {}

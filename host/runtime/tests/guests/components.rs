@@ -1,4 +1,4 @@
-//! Plugins that misbehave, and a runtime for them.
+//! Misbehaving test plugins, and a runtime to load them.
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::components::{limits, load};
 
-/// Offers one destination, `out`, which stores up to 1 MiB and answers with a large body.
+/// Provides one sink, `out`, which stores up to 1 MiB and responds with a large body.
 #[derive(Default)]
 struct OneSink {
     kept: Arc<Mutex<Kept>>,

@@ -71,7 +71,7 @@ fn a_plain_source_gives_what_was_asked_for() {
     assert!(batch.template.is_empty() && batch.tag.is_empty());
     assert!(batch.arena.starts_with(b"/api/v1/namespaces/ns-"));
     assert_eq!(generator.next(0).unwrap(), Batch::default());
-    // A request for more than the largest batch returns a batch of the largest size.
+    // A larger limit is clamped to the maximum batch size.
     assert_eq!(
         generator.next(u32::MAX).unwrap().count,
         limits().batch_items
@@ -260,7 +260,7 @@ fn a_log_without_end_is_cut_and_harmless() {
     assert_eq!(generator.next(8).unwrap().count, 8);
 }
 
-/// A plugin that uses streams must not start a tokio runtime inside the shard's own.
+/// A plugin that uses streams must not start a tokio runtime inside the shard's runtime.
 #[test]
 fn guests_can_be_called_from_within_a_runtime() {
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -292,7 +292,7 @@ fn outcomes_reach_the_source_they_belong_to() {
         ..Outcomes::default()
     };
     generator.observe(outcomes).unwrap();
-    // The plugin returns the sum of what it received: 2 outcomes, 4 bytes of captures, 7 letters in `timeout`.
+    // The plugin returns the sum of its inputs: 2 outcomes, 4 bytes of captures, 7 letters in `timeout`.
     assert_eq!(generator.next(1).unwrap().tag, [2 + 4 + 7]);
     let mut generator = open("observe-panics");
     let error = generator.observe(Outcomes::default()).unwrap_err();

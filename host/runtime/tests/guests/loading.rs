@@ -15,14 +15,14 @@ fn refused(bytes: &[u8]) -> PluginError {
     error
 }
 
-/// A component with the exports of a generator, whose `describe` returns these texts.
+/// Builds a component with the exports of a generator, whose `describe` returns these values.
 fn describing(name: &str, version: &str, schema: &str) -> Vec<u8> {
     const INFO: &str = r#"(record (field "name" string) (field "version" string)
         (field "summary" string) (field "config-schema" string))"#;
     let escape = |text: &str| text.replace('\\', "\\\\").replace('"', "\\\"");
     let (name_len, version_len, schema_len) = (name.len(), version.len(), schema.len());
     let (name, version, schema) = (escape(name), escape(version), escape(schema));
-    // Types in the signature of an export must be exported too. That is why there is an inner component.
+    // Types in the signature of an export must be exported too, hence the inner component.
     let text = format!(
         r#"(component
           (core module $guest

@@ -1,4 +1,4 @@
-//! Plugins may be built with any version of Rust, so components compiled by several versions are kept as test data.
+//! Plugins may be built with any Rust version, so the test data includes components compiled by several versions.
 
 use std::{fs, path::Path};
 
@@ -6,7 +6,7 @@ use kperf_runtime::World;
 
 use crate::components::{limits, runtime};
 
-/// Uses a benchmark, because it has the most imports, including those that are withheld while `describe` runs.
+/// Uses a benchmark, because it has the most imports, including imports that are denied while `describe` runs.
 #[test]
 fn benchmarks_built_by_old_and_new_rust_load() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR"))

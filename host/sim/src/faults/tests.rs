@@ -89,7 +89,7 @@ fn what_is_too_much_queues() {
     let delays: Vec<f64> = (0..100)
         .map(|_| state.next().unwrap().delay.as_secs_f64())
         .collect();
-    // All requests come at once, so each waits for the previous ones.
+    // All requests arrive at once, so each waits for the previous ones.
     assert!((0.08..0.12).contains(&delays[0]), "{delays:?}");
     assert!((9.0..10.5).contains(&delays[99]), "{delays:?}");
     assert!(delays.is_sorted(), "{delays:?}");

@@ -1,8 +1,8 @@
-//! Keeps track of the free capacity of nodes, and selects a node for a pod.
+//! Tracks the free capacity of nodes and selects a node for a pod.
 //!
-//! Pods with the same constraints form a class, and each class has its nodes sorted by how full they are. So it is
-//! enough to look at the first node instead of all. There are as many classes as different sets of constraints in use,
-//! which are few; if there are too many, all are discarded.
+//! Pods with the same constraints form a class, and each class keeps its nodes sorted by utilisation, so that
+//! scheduling starts at the least utilised node instead of scanning all nodes. There is one class per distinct set of
+//! constraints in use, usually few; if there are too many, all are discarded.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -29,7 +29,7 @@ fn at_least_none(quantity: Option<i64>) -> u64 {
 }
 
 impl Amount {
-    /// What a pod requests: the sum over its containers, or the request of an init container if that is larger.
+    /// A pod's effective request: the sum over its containers, or the request of an init container if that is larger.
     pub(super) fn requested(spec: &Value) -> Self {
         let of = |list: &'static str| {
             items_of(&spec[list]).map(|container| {
@@ -94,7 +94,7 @@ struct Node {
     capacity: Amount,
 }
 
-/// How full a node is, in billionths, by its scarcest resource.
+/// The utilisation of a node's most utilised resource, in billionths.
 fn fullness(used: Amount, capacity: Amount) -> u64 {
     let share = |used: u64, capacity: u64| match (used, capacity) {
         (0, _) => 0,
@@ -113,13 +113,13 @@ fn fullness(used: Amount, capacity: Amount) -> u64 {
 }
 
 const FULL: u64 = 1_000_000_000;
-/// Most classes that are kept, because each must be updated when the capacity of a node changes.
+/// Maximum number of cached classes. Each class must be updated when the capacity of a node changes.
 const MAX_CLASSES: usize = 64;
 
 #[derive(Debug)]
 struct Class {
     constraints: Constraints,
-    /// Nodes on which pods of this class may run, the emptiest first.
+    /// The nodes on which pods of this class may run, least utilised first.
     order: BTreeSet<(u64, Arc<str>)>,
 }
 
@@ -132,7 +132,7 @@ pub(super) struct Nodes {
 }
 
 impl Nodes {
-    /// Updates a node, or removes it if `value` is none. Returns true if the change may affect pods.
+    /// Updates a node, or removes it if `value` is `None`. Returns true if the change may affect pods.
     pub(super) fn set(&mut self, name: &str, value: Option<&Value>) -> bool {
         let next = value.map(|value| Node {
             facts: NodeFacts::read(value),
@@ -202,7 +202,8 @@ impl Nodes {
         }
     }
 
-    /// Selects the emptiest node with room for a pod. If there is none, returns the scheduler's message.
+    /// Selects the least utilised node with enough capacity for a pod. If there is none, returns the scheduler's
+    /// message.
     pub(super) fn place(
         &mut self,
         constraints: &Constraints,
@@ -236,7 +237,7 @@ impl Nodes {
                 .collect(),
             constraints: constraints.clone(),
         });
-        // Nodes are sorted, so after the first full one all others are full too.
+        // Nodes are sorted by utilisation, so all nodes after the first full one are full too.
         let chosen = class
             .order
             .iter()
@@ -273,7 +274,7 @@ impl Nodes {
         format!("0/{all} nodes are available: {}.", reasons.join(", "))
     }
 
-    /// All nodes by name, whether ready or not.
+    /// All nodes, whether ready or not.
     pub(super) fn facts(&self) -> impl Iterator<Item = &NodeFacts> {
         self.nodes.values().map(|node| &node.facts)
     }

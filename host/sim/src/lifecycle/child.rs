@@ -1,5 +1,5 @@
-//! Lets controllers read and write objects. They always use the current state, retry after a conflict, and create
-//! nothing in a namespace, or for an owner, that is being deleted.
+//! The controllers' access to objects. Controllers always use the current state, retry after a conflict, and create
+//! nothing in a terminating namespace or for a terminating owner.
 
 use std::sync::Arc;
 
@@ -18,8 +18,8 @@ use crate::{
     verbs::{self, remove_now},
 };
 
-/// Most objects that a controller creates or deletes in one step, as in the real ones, so that other controllers get a
-/// turn.
+/// Maximum number of objects that a controller creates or deletes in one step, as in the real controllers, so that
+/// other controllers are not starved.
 pub(super) const BURST: u64 = 500;
 
 impl Worker {
@@ -32,7 +32,7 @@ impl Worker {
         self.resource(kind)?.collection.get(namespace, name)
     }
 
-    /// The current object; none if it is being deleted.
+    /// The current object; `None` if it is terminating.
     pub(super) fn read_living(
         &self,
         kind: Kind,
@@ -43,7 +43,7 @@ impl Worker {
         object.filter(|object| !object.is_leaving())
     }
 
-    /// Changes the object of a task, if it still is the same object and not being deleted. Returns it if it was
+    /// Updates the object of a task if it still has the task's uid and is not terminating. Returns the object if it was
     /// changed.
     pub(super) fn change(
         &mut self,
@@ -60,7 +60,7 @@ impl Worker {
         })
     }
 
-    /// Changes an object in any state. Returns it if it was changed.
+    /// Updates an object, even if it is terminating. Returns the object if it was changed.
     pub(super) fn write(
         &mut self,
         kind: Kind,
@@ -78,7 +78,7 @@ impl Worker {
         }
     }
 
-    /// Replaces the status of an object with one that is computed from the object.
+    /// Updates the status of an object, unless the object has been replaced by one with another uid.
     pub(super) fn write_status(
         &mut self,
         kind: Kind,
@@ -101,8 +101,8 @@ impl Worker {
         })
     }
 
-    /// Creates an object that is controlled by an owner. `None` if that is impossible: the name is taken, the object is
-    /// invalid or not admitted to its namespace, or the owner or the namespace is being deleted.
+    /// Creates an object that is controlled by `owner`. Returns `None` if the name is taken, the object is invalid or
+    /// denied by admission, or the owner or the namespace is being deleted.
     pub(super) fn create_child(
         &mut self,
         kind: Kind,
@@ -166,7 +166,7 @@ impl Worker {
         None
     }
 
-    /// Deletes an object as for a client that sends no options.
+    /// Deletes an object with the default delete options.
     pub(super) fn delete(&mut self, kind: Kind, namespace: &str, name: &str, uid: &str) {
         if let Some(resource) = self.resource(kind) {
             verbs::delete_now_or_gracefully(&self.store, &resource, namespace, name, uid);
@@ -185,7 +185,7 @@ impl Worker {
         }
     }
 
-    /// Deletes objects of an owner that have finished.
+    /// Deletes the finished objects of an owner.
     pub(super) fn delete_finished(&mut self, kind: Kind, owner: &Object) {
         let group = self.members.group(owner.uid());
         let members = group.into_iter().flat_map(|group| &group.members);
@@ -204,12 +204,12 @@ impl Worker {
         }
     }
 
-    /// Schedules the next step of a controller that has reached the limit for one step.
+    /// Requeues the sync of an object whose controller has reached the [`BURST`] limit.
     pub(super) fn sync_again(&mut self, kind: Kind, object: &Object) {
         self.at_once(Step::Sync(kind), object.namespace(), object.name());
     }
 
-    /// True if no objects may be created in a namespace, because it is being deleted.
+    /// True if a namespace is terminating or gone, so that no objects may be created in it.
     pub(super) fn is_leaving_namespace(&self, namespace: &str) -> bool {
         self.read_living(Kind::Namespace, "", namespace).is_none()
     }
@@ -247,7 +247,7 @@ pub(super) fn template_hash(template: &Value) -> String {
     letters(hash(&template.to_string(), 0)).take(10).collect()
 }
 
-/// Reads a number from a spec; `default` if there is none.
+/// Reads a number from a spec; `default` if it is not set.
 pub(super) fn count(value: &Value, default: u64) -> u64 {
     value.as_u64().unwrap_or(default)
 }

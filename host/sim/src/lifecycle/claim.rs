@@ -1,4 +1,4 @@
-//! Controller for PersistentVolumeClaims, which are bound at once.
+//! Controller for PersistentVolumeClaims, which are bound immediately.
 
 use serde_json::json;
 

@@ -1,4 +1,4 @@
-//! Controller for DaemonSets: one pod on each suitable node.
+//! Controller for DaemonSets: one pod on each eligible node.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,14 +14,14 @@ use crate::{
     store::Object,
 };
 
-/// Differences between a DaemonSet's pods and the nodes.
+/// The difference between a DaemonSet's current and desired pods.
 #[derive(Debug, Default)]
 struct Plan {
     /// Number of nodes that should have a pod.
     wanted: u64,
     /// Nodes that should have a pod, but have none.
     missing: Vec<String>,
-    /// Pods to delete: duplicates, finished ones, and those on unsuitable nodes.
+    /// Pods to delete: duplicates, finished pods, and pods on ineligible nodes.
     unwanted: Vec<(String, String)>,
     misplaced: u64,
     /// Pods that were created from an older template.
@@ -92,7 +92,7 @@ impl Worker {
             if !belongs {
                 plan.misplaced += 1;
             }
-            // A pod that is being deleted still occupies its place on the node.
+            // A terminating pod still counts as the pod of its node.
             let first = !belongs || on.insert(node, name).is_none();
             if member.leaving {
                 continue;

@@ -15,7 +15,7 @@ use crate::{store::Object, time::now_rfc3339, verbs::scale::scaled};
 const HASH: &str = "pod-template-hash";
 const REVISION: &str = "deployment.kubernetes.io/revision";
 
-/// How many pods there may be above the requested number, and how many may be missing.
+/// A Deployment's `maxSurge` and `maxUnavailable`, resolved to numbers of pods.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Slack {
     surge: u64,
@@ -34,7 +34,7 @@ impl Slack {
         let rolling = &strategy["rollingUpdate"];
         let surge = share(&rolling["maxSurge"], wanted, u64::div_ceil);
         let unavailable = share(&rolling["maxUnavailable"], wanted, |n, d| n / d);
-        // If both are 0, an update could never begin, so allow one missing pod.
+        // If both are 0, a rollout could never start, so allow one unavailable pod.
         let stuck = surge == 0 && unavailable == 0;
         Self {
             surge,
@@ -43,7 +43,7 @@ impl Slack {
     }
 }
 
-/// Reads a number, or a percentage of `whole`. The default is 25 %.
+/// Resolves an integer or a percentage of `total`. The default is 25%.
 fn share(value: &Value, whole: u64, divide: fn(u64, u64) -> u64) -> u64 {
     if let Some(count) = value.as_u64() {
         return count;
@@ -88,7 +88,7 @@ impl Worker {
         self.write_deployment_status(&deployment, new.as_deref(), &old, wanted, slack);
     }
 
-    /// The ReplicaSet of the current template, and all others, the oldest first.
+    /// The ReplicaSet of the current template, and all others, oldest first.
     fn replica_sets(
         &self,
         deployment: &Object,
@@ -144,7 +144,7 @@ impl Worker {
         self.create_child(Kind::ReplicaSet, Kind::Deployment, deployment, name, value)
     }
 
-    /// Does one step of an update. When the pods have changed, the next step follows.
+    /// Performs one step of a rollout. The resulting pod changes trigger the next step.
     fn roll(
         &mut self,
         deployment: &Object,
@@ -197,7 +197,7 @@ impl Worker {
         });
     }
 
-    /// Deletes old ReplicaSets without pods, if there are more than the limit.
+    /// Deletes old ReplicaSets without pods that exceed `revisionHistoryLimit`.
     fn forget_old(&mut self, deployment: &Object, old: &[Arc<Object>]) {
         let limit = count(&deployment.value["spec"]["revisionHistoryLimit"], 10);
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
@@ -232,7 +232,7 @@ impl Worker {
         self.write_status(Kind::Deployment, deployment, |value| {
             let now = now_rfc3339();
             let mut status = json!({"observedGeneration": value["metadata"]["generation"]});
-            // The real server leaves out numbers that are 0.
+            // The real server omits fields that are 0.
             for (field, count) in [
                 ("replicas", all),
                 ("updatedReplicas", of_new.active),

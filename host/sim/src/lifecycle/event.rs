@@ -1,4 +1,4 @@
-//! Writes Events about the work of controllers, and deletes them after an hour, as on a real server.
+//! Records the controllers' Events and deletes them after an hour, as a real server does.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -10,10 +10,10 @@ use crate::{names::new_uid, store::Object, time::now_rfc3339, verbs::remove_now}
 
 /// Default value of kube-apiserver's `--event-ttl`.
 const TIME_TO_LIVE: Duration = Duration::from_secs(3600);
-/// Most Events that are kept, so that they do not fill the memory in a long run. The oldest are deleted.
+/// Maximum number of Events, so that a long run does not exhaust memory. The oldest are deleted first.
 const KEPT: usize = 20_000;
 
-/// Events written by controllers, the oldest first.
+/// Events recorded by controllers, oldest first.
 #[derive(Debug, Default)]
 pub(super) struct EventLog(VecDeque<Written>);
 
@@ -25,7 +25,7 @@ struct Written {
     uid: String,
 }
 
-/// The text of an Event, and the component that reports it.
+/// The contents of an Event, and the component that reports it.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Report<'a> {
     pub(super) component: &'a str,
@@ -36,7 +36,7 @@ pub(super) struct Report<'a> {
 }
 
 impl Worker {
-    /// Creates an Event about an object.
+    /// Creates an Event for an object.
     pub(super) fn report(&mut self, about: &Object, report: Report<'_>) {
         let Some(events) = self.store.resource("", "v1", "events") else {
             return;

@@ -1,10 +1,10 @@
-//! Decides if a pod may run on a node: selectors, node affinity, taints and tolerations.
+//! Scheduling constraints: node selectors, node affinity, taints and tolerations.
 
 use serde_json::Value;
 
 use crate::json::{items_of, text_of};
 
-/// The properties of a node that matter for this decision.
+/// The properties of a node that scheduling constraints are checked against.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(super) struct NodeFacts {
     pub(super) name: String,
@@ -72,7 +72,7 @@ fn required_terms(spec: &Value) -> &Value {
     &spec["affinity"]["nodeAffinity"]["requiredDuringSchedulingIgnoredDuringExecution"]["nodeSelectorTerms"]
 }
 
-/// The only node that a pod's affinity allows, in the form that DaemonSets use; none for other affinities.
+/// The single node that a pod's affinity allows, in the form that DaemonSets use; `None` for any other affinity.
 pub(super) fn pinned_to(spec: &Value) -> Option<String> {
     let [term] = required_terms(spec).as_array()?.as_slice() else {
         return None;
@@ -96,12 +96,12 @@ impl Constraints {
         }
     }
 
-    /// A text that is equal for equal constraints.
+    /// A cache key that is equal for equal constraints.
     pub(super) fn signature(&self) -> String {
         format!("{}\n{}\n{}", self.selector, self.terms, self.tolerations)
     }
 
-    /// The reason why the pod cannot run on a node; none if it can.
+    /// The reason why the pod cannot run on a node; `None` if it can.
     pub(super) fn refusal(&self, node: &NodeFacts) -> Option<&'static str> {
         if node.cordoned && !self.tolerates("node.kubernetes.io/unschedulable", "", "NoSchedule") {
             return Some("node(s) were unschedulable");
@@ -116,7 +116,7 @@ impl Constraints {
         untolerated.then_some("node(s) had untolerated taint(s)")
     }
 
-    /// True if a pod that is already running on the node may stay.
+    /// True if a pod that is already running on the node is not evicted.
     pub(super) fn endures(&self, node: &NodeFacts) -> bool {
         node.taints
             .iter()

@@ -13,7 +13,7 @@ use crate::{
     verbs::{self, remove_now},
 };
 
-/// Shortest time between two checks of a namespace that still contains objects.
+/// Minimum interval between two checks of a namespace that still contains objects.
 const SHORTEST_WAIT: Duration = Duration::from_millis(10);
 
 impl Worker {
@@ -48,8 +48,7 @@ impl Worker {
         }
     }
 
-    /// Deletes everything in a namespace, and then the namespace itself. Tries again while objects with finalizers
-    /// remain.
+    /// Deletes everything in a namespace, and then the namespace itself. Retries while objects with finalizers remain.
     pub(super) fn empty_namespace(&mut self, task: &Task) {
         let mut left = false;
         let registry = self.store.registry();

@@ -1,4 +1,4 @@
-//! Controller for Jobs: runs a number of pods at a time until enough have succeeded.
+//! Controller for Jobs: runs up to `parallelism` pods until `completions` pods have succeeded.
 
 use std::{collections::BTreeSet, time::Duration};
 

@@ -68,7 +68,7 @@ const TABLE: [(Kind, &str, &str, &str); 15] = [
 ];
 
 impl Kind {
-    /// The kind of a resource; none if controllers do not react to it.
+    /// The kind of a resource; `None` if no controller watches it.
     pub(crate) fn of(resource: &Resource) -> Option<Self> {
         TABLE
             .iter()

@@ -1,5 +1,5 @@
-//! Plays the kubelets, in the same way as KWOK: pods run once they have a node, pods of Jobs finish, deleted pods are
-//! removed, and nodes without conditions become ready.
+//! Simulates the kubelets in the same way as KWOK: pods run once they are bound to a node, pods of Jobs complete,
+//! deleted pods are removed, and nodes without conditions become ready.
 
 use serde_json::{Value, json};
 
@@ -59,7 +59,7 @@ impl Worker {
         self.remove(Kind::Pod, &task.namespace, &task.name, &task.uid);
     }
 
-    /// Does the same as KWOK's stage node-initialize, for nodes without conditions.
+    /// Initialises a node that has no Ready condition, as KWOK's node-initialize stage does.
     pub(super) fn initialize_node(&mut self, name: &str) {
         let Some(node) = self.read(Kind::Node, "", name) else {
             return;
@@ -77,7 +77,7 @@ impl Worker {
         });
     }
 
-    /// Deletes pods that may not stay on a node, because it is gone or has a taint that they do not tolerate.
+    /// Deletes the pods of a node that is gone or has a NoExecute taint that they do not tolerate.
     pub(super) fn evict(&mut self, node: &str) {
         let facts = self.nodes.get(node).cloned();
         if facts.as_ref().is_some_and(|facts| !facts.evicts()) {
@@ -103,19 +103,19 @@ fn set_condition(pod: &mut Value, kind: &str, status: bool, why: (&str, &str), n
     condition::set(pod, kind, status, why, now)["lastProbeTime"] = Value::Null;
 }
 
-/// Writes the selected node into a pod.
+/// Binds a pod to a node.
 pub(crate) fn bind(pod: &mut Value, node: &str, now: &str) {
     pod["spec"]["nodeName"] = json!(node);
     set_condition(pod, "PodScheduled", true, ("", ""), now);
 }
 
-/// Writes the reason why no node was found into a pod.
+/// Marks a pod as unschedulable, with the scheduler's message.
 pub(super) fn leave_unscheduled(pod: &mut Value, message: &str, now: &str) {
     let why = ("Unschedulable", message);
     set_condition(pod, "PodScheduled", false, why, now);
 }
 
-/// Sets the status of a pod with running containers, as KWOK's stage pod-ready does.
+/// Sets the status of a pod with running containers, as KWOK's pod-ready stage does.
 pub(crate) fn run_pod(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
     for kind in ["Initialized", "Ready", "ContainersReady"] {
         set_condition(pod, kind, true, ("", ""), now);
@@ -143,7 +143,7 @@ pub(crate) fn run_pod(pod: &mut Value, host_ip: &str, pod_ip: &str, now: &str) {
     }
 }
 
-/// Sets the status of a pod whose containers succeeded, as KWOK's stage pod-complete does.
+/// Sets the status of a pod whose containers succeeded, as KWOK's pod-complete stage does.
 fn end_pod(pod: &mut Value, now: &str) {
     for kind in ["Ready", "ContainersReady"] {
         set_condition(pod, kind, false, ("PodCompleted", ""), now);

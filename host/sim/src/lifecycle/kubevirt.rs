@@ -16,7 +16,7 @@ use crate::{
 };
 
 impl Worker {
-    /// Removes a finalizer from an object that is being deleted. If it was the last one, the object is removed.
+    /// Removes a finalizer from a terminating object. Removing the last finalizer removes the object.
     fn release(&mut self, kind: Kind, of: &Object, finalizer: &str) {
         self.write(kind, of.namespace(), of.name(), |current| {
             if current.uid() != of.uid() || !current.is_leaving() {

@@ -1,4 +1,4 @@
-//! Gives addresses to Services of type LoadBalancer and to Ingresses.
+//! Assigns addresses to Services of type LoadBalancer and to Ingresses.
 
 use serde_json::json;
 

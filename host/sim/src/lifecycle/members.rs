@@ -1,5 +1,5 @@
-//! Groups pods and VirtualMachineInstances by their controller, and counts them. So a controller with ten thousand pods
-//! can react to a single change without looking at all of them.
+//! Indexes pods and VirtualMachineInstances by their controller and counts them, so that a controller with ten thousand
+//! pods can react to a single change without scanning all of them.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -12,11 +12,11 @@ use crate::json::{items_of, text_of};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Member {
     pub(super) uid: String,
-    /// True if the object is being deleted.
+    /// True if the object has a deletion timestamp.
     pub(super) leaving: bool,
     pub(super) phase: Phase,
     pub(super) ready: bool,
-    /// The node of the pod; before it has one, the only node that its affinity allows.
+    /// The pod's node or, before it is bound, the single node that its affinity allows.
     pub(super) node: Option<String>,
     pub(super) bound: bool,
     /// The hash of its template, from the label `controller-revision-hash` or `pod-template-hash`.
@@ -32,14 +32,14 @@ pub(super) enum Phase {
     Failed,
 }
 
-/// Numbers of objects by their state.
+/// Object counts by state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Counts {
     pub(super) all: u64,
-    /// Neither finished nor being deleted.
+    /// Neither finished nor terminating.
     pub(super) active: u64,
     pub(super) ready: u64,
-    /// Being deleted, and not finished.
+    /// Terminating and not finished.
     pub(super) leaving: u64,
     pub(super) succeeded: u64,
     pub(super) failed: u64,
@@ -106,7 +106,7 @@ pub(super) struct Group {
 }
 
 impl Group {
-    /// Names and uids of the objects to delete first: those without a node, then those that are not ready.
+    /// Names and uids of the objects to delete first: unbound objects, then unready objects.
     pub(super) fn least_wanted(&self, count: usize) -> Vec<(String, String)> {
         let mut active: Vec<(&String, &Member)> = self
             .members

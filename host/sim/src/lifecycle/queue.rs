@@ -1,4 +1,4 @@
-//! A queue of tasks, sorted by the time when they are due. It contains no task twice.
+//! A deduplicating delay queue of tasks, ordered by deadline.
 
 use std::{
     cmp::Reverse,
@@ -16,11 +16,11 @@ pub(super) enum Step {
     Schedule,
     /// Start a pod that has a node.
     Start,
-    /// Let a pod of a Job succeed.
+    /// Mark a pod of a Job as succeeded.
     Complete,
-    /// Remove a pod that is being deleted.
+    /// Remove a terminating pod.
     Terminate,
-    /// Try again to find nodes for waiting pods.
+    /// Retry scheduling the unschedulable pods.
     Reschedule,
     /// Delete pods that do not tolerate their node's taints, or whose node is gone.
     Evict,
@@ -64,12 +64,12 @@ impl Task {
 pub(super) struct Queue {
     due: BinaryHeap<Reverse<(Instant, u64, Task)>>,
     waiting: HashSet<Task>,
-    /// Counts all tasks so far, so that tasks with the same time keep their order.
+    /// A sequence number that keeps tasks with the same deadline in FIFO order.
     pushed: u64,
 }
 
 impl Queue {
-    /// Adds a task. If it is already in the queue, it keeps its time.
+    /// Adds a task. A task that is already queued keeps its deadline.
     pub(super) fn push(&mut self, at: Instant, task: Task) {
         if self.waiting.insert(task.clone()) {
             self.pushed += 1;
@@ -77,7 +77,7 @@ impl Queue {
         }
     }
 
-    /// When the next task is due.
+    /// The deadline of the next task.
     pub(super) fn next(&self) -> Option<Instant> {
         self.due.peek().map(|Reverse((at, ..))| *at)
     }

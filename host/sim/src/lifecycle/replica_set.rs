@@ -1,5 +1,5 @@
-//! Controller for ReplicaSets (of pods and of VirtualMachineInstances) and ReplicationControllers: keeps the requested
-//! number of replicas.
+//! Controller for ReplicaSets (of pods and of VirtualMachineInstances) and ReplicationControllers: maintains the
+//! desired number of replicas.
 
 use serde_json::json;
 
@@ -69,8 +69,8 @@ impl Worker {
         }
     }
 
-    /// Deletes finished VirtualMachineInstances, so that they are replaced. Finished pods are kept, so that users can
-    /// inspect them.
+    /// Deletes finished VirtualMachineInstances, so that they are replaced. Finished pods are not deleted, so that
+    /// users can inspect them.
     fn replace_finished(&mut self, child: Kind, set: &Object) {
         if child == Kind::VirtualMachineInstance {
             self.delete_finished(child, set);

@@ -1,4 +1,4 @@
-//! The scheduler: assigns each pod to the emptiest suitable node. Pods without such a node wait until nodes or pods
+//! The scheduler: binds each pod to the least utilised eligible node. Unschedulable pods wait until nodes or pods
 //! change.
 
 use std::{
@@ -27,23 +27,23 @@ const RESCHEDULE_DELAY: Duration = Duration::from_millis(10);
 
 type Key = (String, String);
 
-/// Pods without a node. Pods with the same requirements wait in the same line: if the first one finds no node, the
-/// others need not try.
+/// Unschedulable pods. Pods with the same requirements wait in the same queue: if the first pod cannot be scheduled,
+/// the others are not tried.
 #[derive(Debug, Default)]
 pub(super) struct Unscheduled {
     lines: HashMap<String, Line>,
-    /// For each pod, the key of its line.
+    /// For each pod, the key of its queue.
     line_of: HashMap<Key, String>,
 }
 
 #[derive(Debug, Default)]
 struct Line {
     pods: VecDeque<Key>,
-    /// Why there was no node for the first pod in the line.
+    /// Why the first pod in the queue is unschedulable.
     message: String,
 }
 
-/// What a pod requires of a node.
+/// A pod's scheduling requirements.
 struct Demand {
     constraints: Constraints,
     pinned: Option<String>,
@@ -59,7 +59,7 @@ impl Demand {
         }
     }
 
-    /// Key of the line for pods with these requirements.
+    /// The key of the queue for pods with these requirements.
     fn line(&self) -> String {
         let Amount {
             cpu_milli,
@@ -107,7 +107,7 @@ impl Worker {
         }
     }
 
-    /// Assigns a pod to a node. If there is none, returns the message for the user.
+    /// Binds a pod to a node. If no node fits, returns the message for the FailedScheduling Event.
     fn place(&mut self, pod: &Object, demand: &Demand) -> Result<(), String> {
         let node =
             self.nodes
@@ -164,7 +164,7 @@ impl Worker {
         }
     }
 
-    /// Schedules another attempt for the waiting pods, because there may be room now.
+    /// Schedules another attempt for the waiting pods, because capacity may have become available.
     pub(super) fn reschedule_soon(&mut self) {
         if self.unscheduled.lines.is_empty() {
             return;
@@ -173,7 +173,7 @@ impl Worker {
         self.queue.push(Instant::now() + RESCHEDULE_DELAY, task);
     }
 
-    /// Assigns the pods of each line to nodes, until the first pod in the line finds none.
+    /// Binds the pods of each queue in order, until a pod is unschedulable.
     pub(super) fn reschedule(&mut self) {
         for (line, mut waiting) in std::mem::take(&mut self.unscheduled.lines) {
             while let Some(key) = waiting.pods.pop_front() {

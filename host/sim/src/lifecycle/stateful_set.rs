@@ -45,7 +45,7 @@ impl Worker {
         });
     }
 
-    /// Does one step towards the wanted pods. When the pods have changed, the next step follows.
+    /// Performs one step towards the desired pods. The resulting pod changes trigger the next step.
     fn move_ordinals(&mut self, set: &Object, wanted: u64, revision: &str, parallel: bool) {
         let counts = self.members.counts(set.uid());
         // Unless the set is parallel, wait until all its pods are ready.

@@ -33,7 +33,7 @@ impl Process {
         }
     }
 
-    /// CPU time of the server's threads in seconds; none if the system does not report it.
+    /// CPU time of the server's threads in seconds; `None` if the system does not report it.
     fn cpu_seconds(&self) -> Option<f64> {
         let threads = self.threads.lock();
         let mut nanoseconds = 0_u64;

@@ -1,4 +1,4 @@
-//! Server-side apply, with the ownership of fields.
+//! Server-side apply, with field ownership.
 //!
 //! `metadata.managedFields` records only managers that use apply. Creations, updates and other patches are not tracked,
 //! so they never conflict with an apply. If a manager no longer applies a field, it is removed, unless another manager
@@ -18,8 +18,9 @@ use crate::{
 /// Path to a field, with steps in the notation of fieldsV1: `f:data`, `f:k`, `k:{"name":"a"}`, `v:"x"`.
 type FieldPath = Vec<String>;
 
-/// Applies a configuration. `current` is null if the object does not exist yet. As on the real server, answers 409 if
-/// another manager owns a field with a different value and `force` is off, and 500 if a list item lacks its key.
+/// Applies a configuration. `current` is null if the object does not exist yet. As on the real server, fails with 409
+/// if another manager owns a field with a different value and `force` is off, and with 500 if a list item lacks its
+/// key.
 pub(crate) fn apply(
     current: &Value,
     wanted: &Value,
@@ -188,7 +189,7 @@ fn paths(fields_v1: &Value) -> BTreeSet<FieldPath> {
     out
 }
 
-/// The values of an item's keys.
+/// The key fields of a list item, with their values.
 fn identity(item: &Value, keys: &[&str]) -> Value {
     let values = keys.iter().map(|key| {
         let value = match (*key, &item[*key]) {
@@ -290,7 +291,7 @@ fn overlay(field: &str, target: &mut Value, wanted: &Value) {
     }
 }
 
-/// A path as shown in messages about conflicts, such as `.data.k` or `.spec.containers[name="a"].image`.
+/// Formats a path for conflict messages, such as `.data.k` or `.spec.containers[name="a"].image`.
 fn display(path: &[String]) -> String {
     path.iter().fold(String::new(), |text, step| {
         if let Some(key) = step.strip_prefix("f:") {

@@ -1,7 +1,7 @@
 //! Strategic merge patch. It works like a merge patch, but certain lists are merged by a key.
 //!
-//! The real server finds the keys in its Go types. Here they are in a table by the name of the field, which is
-//! unambiguous for built-in kinds, except for `ports`.
+//! The real server reads the merge keys from its Go types. Here they are looked up by field name, which is unambiguous
+//! for built-in kinds, except for `ports`.
 
 use serde_json::{Map, Value};
 
@@ -16,12 +16,12 @@ pub(super) fn apply(object: &mut Value, patch: Map<String, Value>) -> Result<(),
 enum Lists {
     /// The items are maps, which are identified by this field.
     ByKey(&'static str),
-    /// The list is a set of simple values.
+    /// The list is a set of scalars.
     Set,
     Replace,
 }
 
-/// How the list in `field` is merged. For `ports`, the answer depends on the items, of which `sample` is one.
+/// How the list in `field` is merged. The merge key of `ports` depends on the items, so `sample` provides one item.
 fn lists(field: &str, sample: Option<&Value>) -> Lists {
     Lists::ByKey(match field {
         "containers"
@@ -51,10 +51,10 @@ fn lists(field: &str, sample: Option<&Value>) -> Lists {
     })
 }
 
-/// The fields that identify the items of a list for server-side apply; none if it is replaced as a whole.
+/// The fields that identify the items of a list for server-side apply; empty if the list is not merged by key.
 pub(super) fn list_keys(field: &str, sample: Option<&Value>) -> Vec<&'static str> {
     match lists(field, sample) {
-        // Strategic merge patches ignore the second key: they take DNS over UDP and over TCP for one port.
+        // Strategic merge patches ignore the second key, so they treat DNS over UDP and over TCP as the same port.
         Lists::ByKey(port @ ("port" | "containerPort")) => vec![port, "protocol"],
         Lists::ByKey("topologyKey") => vec!["topologyKey", "whenUnsatisfiable"],
         Lists::ByKey(key) => vec![key],
@@ -219,8 +219,8 @@ fn merge_by_key(list: &mut Vec<Value>, items: Vec<Value>, by: &str) -> Result<()
     Ok(())
 }
 
-/// Orders a merged list. Items that the patch mentions are in the patch's order, all others in their previous order.
-/// When the two are combined, another item comes first only if it was in front before.
+/// Orders a merged list. Items that the patch mentions follow the patch's order, and all others keep their original
+/// order. When the two sequences are merged, an unmentioned item goes first only if it came first in the original list.
 fn arrange(list: Vec<Value>, order: &[Value], before: &[Value], by: Option<&str>) -> Vec<Value> {
     let place = |order: &[Value], item: &Value| {
         order.iter().position(|other| match by {

@@ -8,7 +8,7 @@ use crate::{
     types::{Field, GoType, Shape},
 };
 
-/// The object or list in the Kubernetes envelope; none if its kind is not known in protobuf.
+/// Encodes an object or list in the Kubernetes envelope; `None` if its kind has no protobuf schema.
 pub(crate) fn encode(value: &Value) -> Option<Vec<u8>> {
     let (api_version, kind) = (text_of(&value["apiVersion"]), text_of(&value["kind"]));
     if let Some(item) = kind.strip_suffix("List")
@@ -28,7 +28,7 @@ fn type_of(api_version: &str, kind: &str) -> Option<GoType> {
     GoType::named(&format!("{version}.{kind}"))
 }
 
-/// An object as lists have it; empty if its kind is not known in protobuf.
+/// Encodes an object without the envelope, as a list item; empty if its kind has no protobuf schema.
 pub(crate) fn encode_item(api_version: &str, kind: &str, value: &Value) -> Vec<u8> {
     let mut out = Vec::new();
     if let Some(of) = type_of(api_version, kind) {
@@ -37,7 +37,7 @@ pub(crate) fn encode_item(api_version: &str, kind: &str, value: &Value) -> Vec<u
     out
 }
 
-/// A list of what [`encode_item`] made.
+/// Encodes a list of items that [`encode_item`] has encoded.
 pub(crate) fn encode_list(
     api_version: &str,
     kind: &str,
@@ -67,7 +67,7 @@ fn envelope(api_version: &str, kind: &str, raw: &[u8]) -> Vec<u8> {
     out
 }
 
-/// An event of a watch, after its length.
+/// Encodes a watch event, prefixed with its length.
 pub(crate) fn encode_event(kind: &str, value: &Value) -> Vec<u8> {
     let mut object = Vec::new();
     bytes(&mut object, 1, &encode(value).unwrap_or_default());
@@ -86,7 +86,7 @@ fn members(out: &mut Vec<u8>, of: GoType, value: &Value) {
         name, number, of, ..
     } in fields.iter().filter(|field| field.number > 0)
     {
-        // The fields of an embedded struct stand beside the others in JSON.
+        // The fields of an embedded struct are inlined in JSON.
         put(
             out,
             *number,
@@ -185,7 +185,7 @@ fn bytes(out: &mut Vec<u8>, number: u64, value: &[u8]) {
     out.extend_from_slice(value);
 }
 
-/// Seven bits in each byte, the lowest first.
+/// Writes a varint: seven bits per byte, least significant first.
 fn number_of(out: &mut Vec<u8>, mut value: u64) {
     while value > 0x7f {
         out.push(value as u8 | 0x80);

@@ -9,7 +9,7 @@ use bytes::Bytes;
 
 use super::object::Object;
 
-/// Smaller parts are copied together, because a separate DATA frame costs more than copying.
+/// Smaller chunks are coalesced, because a separate DATA frame costs more than copying.
 const SMALL_BYTES: usize = 16 * 1024;
 
 /// List items, separated by commas. The chunks are shared with other lists.

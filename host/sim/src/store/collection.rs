@@ -35,7 +35,7 @@ pub(crate) struct Event {
     pub(crate) previous: Option<Arc<Object>>,
 }
 
-/// What an update function decides to do.
+/// The decision of an update function.
 #[derive(Debug)]
 pub(crate) enum Change {
     /// Change neither the object nor its revision.
@@ -75,13 +75,13 @@ impl Writer<'_> {
 }
 
 pub(crate) struct Query<'a> {
-    /// `None` = all namespaces, or a cluster-scoped resource.
+    /// `None` for all namespaces, or for a cluster-scoped resource.
     pub(crate) namespace: Option<&'a str>,
-    /// Revision of the wanted state; `None` = now.
+    /// The revision to read at; `None` for the current state.
     pub(crate) at: Option<u64>,
     /// Continue after the object with this namespace and name.
     pub(crate) after: Option<(&'a str, &'a str)>,
-    /// Most objects to return; 0 = no limit.
+    /// Maximum number of objects to return; 0 means no limit.
     pub(crate) limit: usize,
     pub(crate) matches: &'a dyn Fn(&Object) -> bool,
 }
@@ -91,7 +91,7 @@ pub(crate) struct Page {
     pub(crate) items: Vec<Arc<Object>>,
     /// Revision of the whole list. All pages show the state at this revision.
     pub(crate) revision: u64,
-    /// Number of objects after the last item, without applying the selector; 0 = the list is complete.
+    /// Number of objects after the last item, without applying the selector; 0 if the list is complete.
     pub(crate) remaining: usize,
 }
 
@@ -172,7 +172,7 @@ impl Collection {
             let Some(current) = self.get(namespace, name) else {
                 return Ok(None);
             };
-            // Call this without holding the lock, because a patch may take long.
+            // Call this without holding the lock, because a patch may be slow.
             let decided = change(&current)?;
             let (value, removed) = match decided {
                 Change::Keep => return Ok(Some(Outcome::Kept(current))),
@@ -230,8 +230,8 @@ impl Collection {
         objects.history.clear();
     }
 
-    /// Changes after `revision`, the oldest first. If some of them were already removed, returns the oldest possible
-    /// revision as an error.
+    /// The changes after `revision`, oldest first. If some of them have been compacted, returns the oldest available
+    /// revision as the error.
     pub(crate) fn events_since(&self, revision: u64) -> Result<Vec<Event>, u64> {
         let objects = self.objects.read();
         if revision < objects.compacted {
@@ -257,11 +257,12 @@ impl Collection {
             limit: 0,
             matches,
         };
-        // This cannot fail: only earlier states can be missing.
+        // This cannot fail: only earlier revisions can be compacted.
         self.page(revision, &query).unwrap_or_default()
     }
 
-    /// A page of objects at the revision `query.at`. If that is too old, returns the oldest known revision as an error.
+    /// A page of objects at `query.revision`. If that revision has been compacted, returns the oldest available
+    /// revision as the error.
     pub(crate) fn page(&self, revision: &dyn Fn() -> u64, query: &Query<'_>) -> Result<Page, u64> {
         let objects = self.objects.read();
         let now = revision();
@@ -269,7 +270,7 @@ impl Collection {
         if at < objects.compacted {
             return Err(objects.compacted);
         }
-        // Undo all changes after `at`: for each object, the first later change contains the state before it.
+        // Undo all changes after `revision`: each object's first later change contains its previous state.
         let later = objects.history.partition_point(|e| e.object.revision <= at);
         let mut before: HashMap<(&str, &str), Option<&Arc<Object>>> = HashMap::new();
         for event in objects.history.range(later..) {

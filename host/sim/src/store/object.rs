@@ -7,14 +7,14 @@ use serde_json::{Value, json};
 
 use crate::{json::text_of, protobuf, registry::Resource};
 
-/// A version of an object, which never changes.
+/// An immutable revision of an object.
 #[derive(Debug)]
 pub(crate) struct Object {
     /// Includes kind, apiVersion and `metadata.resourceVersion`.
     pub(crate) value: Value,
     pub(crate) revision: u64,
     json: Bytes,
-    /// As an item of lists in protobuf, once one was asked for.
+    /// The protobuf encoding as a list item, computed on first use.
     protobuf: OnceLock<Vec<u8>>,
     /// Offset in `json` after kind and apiVersion.
     body_at: usize,
@@ -33,7 +33,7 @@ impl Object {
         Self::unstored(resource, revision, value)
     }
 
-    /// The same for an object that is not stored, so its resourceVersion is not changed.
+    /// Like [`Self::new`], for an object that is not stored: its resourceVersion is left unchanged.
     pub(crate) fn unstored(resource: &Resource, revision: u64, mut value: Value) -> Self {
         if let Value::Object(map) = &mut value {
             map.insert("kind".to_owned(), json!(resource.kind));
@@ -55,7 +55,7 @@ impl Object {
         &self.json
     }
 
-    /// The object as an item of a list in protobuf.
+    /// The object encoded as a protobuf list item.
     pub(crate) fn protobuf(&self) -> &[u8] {
         self.protobuf.get_or_init(|| {
             let text = |key: &str| text_of(&self.value[key]);
@@ -94,7 +94,7 @@ impl Object {
         text_of(&self.value["metadata"]["namespace"])
     }
 
-    /// True if the object is being deleted.
+    /// True if the object has a deletion timestamp.
     pub(crate) fn is_leaving(&self) -> bool {
         !self.value["metadata"]["deletionTimestamp"].is_null()
     }

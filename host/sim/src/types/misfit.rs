@@ -9,12 +9,12 @@ use super::{GoType, Shape, decode_base64};
 const QUANTITY: &str =
     "quantities must match the regular expression '^([+-]?[0-9.]+)([eEinumkKMGTP]*[-+]?[0-9]*)$'";
 
-/// A value of the wrong type, and its position.
+/// A value of the wrong type, and its path.
 #[derive(Debug)]
 pub(crate) struct Misfit {
     expected: GoType,
     found: Value,
-    /// Steps from the value outwards: fields, such as `.spec`, and the list items and map keys between them.
+    /// The path from the value outwards: fields, such as `.spec`, and the list items and map keys between them.
     path: Vec<Step>,
     /// The innermost Go struct that contains the value.
     holder: &'static str,
@@ -117,8 +117,8 @@ impl Misfit {
         }
     }
 
-    /// Message for an applied configuration, which is checked with the schema. `object` is the server's description of
-    /// the object, `root` the path to the checked part.
+    /// Message for a server-side apply configuration, which is checked against the schema. `object` is the server's
+    /// description of the object, and `root` is the path to the checked part.
     pub(crate) fn applying(&self, object: &str, root: &str) -> String {
         let found = &self.found;
         let why = match (self.expected.shape(), found) {
@@ -151,7 +151,7 @@ impl Misfit {
         format!("failed to create typed patch object ({object}): {root}{path}: {why}")
     }
 
-    /// The type in the message, for Go types with their own decoder.
+    /// The type that the message names, which differs for Go types with a custom decoder.
     fn decoded_as(&self) -> &'static str {
         match self.expected.shape() {
             Shape::IntOrText => "int32",
@@ -160,7 +160,7 @@ impl Misfit {
         }
     }
 
-    /// The message for a value that is a text, as required, but has an invalid format.
+    /// The message for an invalid quantity or invalid base64; `None` for any other mismatch.
     fn syntax(&self) -> Option<String> {
         match (self.expected.shape(), &self.found) {
             (Shape::Quantity, _) => Some(QUANTITY.to_owned()),

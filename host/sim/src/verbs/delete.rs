@@ -1,5 +1,5 @@
-//! `delete` and `deletecollection`: an object is removed at once, after a grace period, or when its last finalizer is
-//! removed.
+//! `delete` and `deletecollection`: an object is removed immediately, after a grace period, or when its last finalizer
+//! is removed.
 
 use std::sync::Arc;
 
@@ -39,7 +39,7 @@ impl Options {
         }
     }
 
-    /// Reads the options, and whether this is a dry run.
+    /// Parses the options from the body and the query. Also returns whether the request is a dry run.
     fn read(call: &Call<'_>, body: &Bytes) -> Result<(Self, bool), Status> {
         let mut value = if body.is_empty() {
             json!({})
@@ -79,7 +79,7 @@ pub(super) fn run(call: &Call<'_>, body: &Bytes) -> Result<Answer, Status> {
         return Ok(deleted(&*super::get::find(call)?));
     }
     Ok(match delete(call, call.namespace, call.name, &options)? {
-        // The answer contains the pod for pods, and a Status for other objects that were removed.
+        // The response is the object itself for pods, and a Status for any other removed object.
         Outcome::Removed(object) if !call.resource.is("", "pods") => deleted(&object),
         outcome => super::answer_object(StatusCode::OK, call, outcome.object()),
     })
@@ -155,7 +155,7 @@ fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i6
         0
     };
     if grace == 0 && !finalizers {
-        // Pods have a deletion time even if they are removed at once.
+        // Pods get a deletion timestamp even if they are removed immediately.
         if resource.is("", "pods") {
             value["metadata"]["deletionTimestamp"] = json!(now_rfc3339());
             value["metadata"]["deletionGracePeriodSeconds"] = json!(0);
@@ -173,7 +173,7 @@ fn decide(resource: &Resource, current: &Object, grace_period_seconds: Option<i6
     Change::Replace(value)
 }
 
-/// Deletes an object as for a client that sends no options.
+/// Deletes an object with the default delete options, if it still has this uid.
 pub(crate) fn delete_now_or_gracefully(
     store: &Store,
     resource: &Arc<Resource>,

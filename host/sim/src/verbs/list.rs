@@ -1,4 +1,4 @@
-//! `list`: returns a consistent set of objects, complete or page by page.
+//! `list`: returns a consistent snapshot of objects, complete or paginated.
 
 use bytes::Bytes;
 use http::StatusCode;
@@ -15,8 +15,8 @@ use crate::{
     table,
 };
 
-/// The real server's message for an expired continue token. The answer has a new token, with which the list continues
-/// without consistency.
+/// The real server's message for an expired continue token. The response contains a new token, which continues the list
+/// without a consistent snapshot.
 const EXPIRED_CONTINUE: &str = "The provided continue parameter is too old to display a consistent list result. You can start a new list without the continue parameter, or use the continue token in this response to retrieve the remainder of the results. Continuing with the provided token results in an inconsistent list - objects that were created, modified, or deleted between the time the first chunk was returned and now may show up in the list.";
 
 #[derive(Clone, Debug, PartialEq)]
@@ -42,7 +42,7 @@ impl Selection {
     }
 }
 
-/// The namespace of a list; `None` = all.
+/// The namespace to list; `None` for all namespaces.
 pub(super) fn namespace_of<'a>(call: &'a Call<'_>) -> Option<&'a str> {
     (call.resource.namespaced && !call.namespace.is_empty()).then_some(call.namespace)
 }
@@ -60,7 +60,7 @@ pub(super) fn revision_of(call: &Call<'_>) -> Result<Option<u64>, Status> {
     })
 }
 
-/// Rejects a revision that does not exist yet, because no answer could be recent enough.
+/// Rejects a resourceVersion from the future, because no response could be recent enough.
 pub(super) fn check_not_older(call: &Call<'_>) -> Result<Option<u64>, Status> {
     let asked = revision_of(call)?;
     let current = call.shared.store.revision();
@@ -151,7 +151,7 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
     Ok(render(call, &page, next, remaining))
 }
 
-/// The fast path for a complete list, which uses encoded chunks.
+/// The fast path for a complete, unfiltered list, which reuses the cached encoded chunks.
 fn whole(call: &Call<'_>) -> Answer {
     let store = &call.shared.store;
     let (mut parts, revision) = call
@@ -201,7 +201,7 @@ fn page(call: &Call<'_>, selection: &Selection, asked: Option<u64>) -> Result<Pa
         after: token
             .as_ref()
             .map(|t| (t.namespace.as_str(), t.name.as_str())),
-        // Revision 0 means an answer from the cache, which ignores the limit.
+        // resourceVersion 0 is served from the watch cache, which ignores the limit.
         limit: if token.is_none() && asked == Some(0) {
             0
         } else {

@@ -63,7 +63,7 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
         )));
     }
     if text_of(&spec["nodeName"]).is_empty() {
-        // No container has run yet. The real server's answer for an unscheduled pod is also empty.
+        // No container has run yet. The real server's response for an unscheduled pod is also empty.
         return Ok(Answer::text(StatusCode::NO_CONTENT, Bytes::new()));
     }
     if pod.value["status"]["phase"] == "Pending" {

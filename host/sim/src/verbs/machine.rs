@@ -1,5 +1,5 @@
-//! KubeVirt's own API, `subresources.kubevirt.io`: it starts, stops and pauses machines, and changes their volumes. As in
-//! virt-api, each request changes the stored machine or its instance, and controllers do the rest.
+//! KubeVirt's subresource API, `subresources.kubevirt.io`: starts, stops and pauses VMs, and changes their volumes. As
+//! in virt-api, each request changes the stored VM or its instance, and the controllers do the rest.
 
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ pub(crate) const GROUP: &str = "subresources.kubevirt.io";
 const OF_MACHINES: &[&str] = &["start", "stop", "restart", "addvolume", "removevolume"];
 const OF_INSTANCES: &[&str] = &["pause", "unpause", "addvolume", "removevolume"];
 
-/// Definitions for the registry. The group has no objects of its own, and so no kinds.
+/// Definitions for the registry. The group has no objects of its own, and therefore no kinds.
 pub(crate) fn definitions() -> [Value; 2] {
     let resources = [
         ("virtualmachines", OF_MACHINES),
@@ -54,7 +54,7 @@ pub(super) fn run(call: &Call<'_>, verb: &str, body: &Bytes) -> Result<Answer, S
     };
     let of = stored(&call.resource.plural)?;
     let instances = stored("virtualmachineinstances")?;
-    // These VMs keep their strategy, and start only on request.
+    // A VM with the Manual strategy keeps that strategy, and starts only on request.
     let is_manual = find(call, &of).is_some_and(|machine| strategy(&machine.value) == "Manual");
     match call.subresource {
         "restart" => {
@@ -114,7 +114,7 @@ fn find(call: &Call<'_>, of: &Arc<Resource>) -> Option<Arc<Object>> {
     found.map(|found| Arc::clone(found.object()))
 }
 
-/// Changes the stored object, unless `next` says why that cannot be now.
+/// Modifies the stored object. If `mutate` fails, its message becomes a 409 Conflict.
 fn change(
     call: &Call<'_>,
     of: &Arc<Resource>,
@@ -138,7 +138,7 @@ fn request_start(machine: &mut Value, paused: bool) {
     object(machine, "status").insert("stateChangeRequests".to_owned(), json!([request]));
 }
 
-/// The VM's controller creates a new instance if the VM should run.
+/// Deletes a VM's instance. The VM's controller creates a new instance if the VM should run.
 fn delete_instance(call: &Call<'_>, instances: &Arc<Resource>) -> Result<(), Status> {
     let Some(instance) = find(call, instances) else {
         return Err(Status::conflict(instances, call.name, "VM is not running"));
@@ -155,7 +155,7 @@ fn is_final(instance: &Value) -> bool {
     )
 }
 
-/// The machine's `runStrategy`, or the one that its older field `running` stands for.
+/// The VM's `runStrategy`, or the equivalent of its older `running` field.
 fn strategy(machine: &Value) -> &str {
     match machine["spec"]["runStrategy"].as_str() {
         Some(strategy) => strategy,
@@ -164,7 +164,7 @@ fn strategy(machine: &Value) -> &str {
     }
 }
 
-/// Sets the field that the machine uses: KubeVirt refuses machines with both.
+/// Sets `runStrategy` or `running`, whichever the VM uses: KubeVirt rejects VMs with both.
 fn set_running(machine: &mut Value, runs: bool) {
     if machine["spec"]["runStrategy"].is_string() {
         machine["spec"]["runStrategy"] = json!(if runs { "Always" } else { "Halted" });

@@ -90,7 +90,8 @@ fn scale_of(object: &Object) -> Value {
     })
 }
 
-/// The labels of a selector, written as in a query. ReplicationControllers have the labels directly in the selector.
+/// Formats the labels of a selector as in a query string. ReplicationControllers have the labels directly in the
+/// selector.
 pub(crate) fn selector_text(selector: &Value) -> String {
     let labels = match &selector["matchLabels"] {
         Value::Null => selector,

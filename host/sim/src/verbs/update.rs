@@ -40,7 +40,7 @@ fn creates_on_update(resource: &Resource) -> bool {
     )
 }
 
-/// Changes an object with a function of its current state; `None` if it does not exist.
+/// Updates an object with a function of its current state; `None` if it does not exist.
 pub(super) fn change(
     call: &Call<'_>,
     mut next: impl FnMut(&Object) -> Result<Value, Status>,
@@ -58,8 +58,7 @@ pub(super) fn change(
             return Ok(Change::Keep);
         }
         let metadata = &value["metadata"];
-        // Removing the last finalizer removes an object that is being deleted. Namespaces and pods have further
-        // conditions.
+        // Removing the last finalizer removes a terminating object. Namespaces and pods have further conditions.
         if !metadata["deletionTimestamp"].is_null()
             && !has_items(&metadata["finalizers"])
             && metadata["deletionGracePeriodSeconds"].as_i64().unwrap_or(0) == 0
@@ -78,7 +77,7 @@ pub(super) fn change(
     }))
 }
 
-/// Combines a submitted object with the current one: the server's own metadata is kept, and only the spec or only the
+/// Combines a submitted object with the current one: server-managed metadata is preserved, and either the spec or the
 /// status is replaced.
 fn settle(call: &Call<'_>, current: &Object, mut next: Value) -> Result<Value, Status> {
     let (resource, old) = (&call.resource, &current.value);
@@ -170,7 +169,7 @@ fn check_versions(call: &Call<'_>, current: &Object, next: &Value) -> Result<(),
     Ok(())
 }
 
-/// Keeps fields that the server has filled in, if the client omits them.
+/// Preserves fields that the server has defaulted, if the client omits them.
 fn keep_defaults(resource: &Resource, old: &Value, next: &mut Value) -> Result<(), Status> {
     match (resource.group.as_str(), resource.plural.as_str()) {
         ("", "pods") => {

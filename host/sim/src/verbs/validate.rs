@@ -121,7 +121,7 @@ fn is_label(text: &str) -> bool {
             .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-')
 }
 
-/// Rejects changes of `deletionTimestamp`, and new finalizers for an object that is being deleted.
+/// Rejects changes to `deletionTimestamp`, and new finalizers on a terminating object.
 pub(crate) fn metadata_change(
     resource: &Resource,
     current: &Value,

@@ -24,7 +24,7 @@ use crate::{
 
 /// Time between bookmarks, as in the real server.
 const BOOKMARK_EVERY: Duration = Duration::from_secs(60);
-/// Most bytes of events in one chunk, so that a long history is not kept in memory as text.
+/// Maximum size of one chunk of events, so that a long history is not held in memory in encoded form.
 const MAX_CHUNK_BYTES: usize = 256 * 1024;
 
 pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
@@ -52,7 +52,7 @@ pub(super) fn run(call: &Call<'_>) -> Result<Answer, Status> {
             }
             initial
         }
-        // Without a revision, or with revision 0, a watch begins with the existing objects.
+        // Without a revision, or with revision 0, a watch starts with the existing objects.
         None => asked.unwrap_or(0) == 0,
     };
     let (initial, since) = if wants_initial {
@@ -141,7 +141,7 @@ fn encode_event(format: Format, kind: &str, object: &Value) -> Vec<u8> {
     match format {
         Format::Cbor => cbor::encode_event(kind, object),
         Format::Protobuf => protobuf::encode_event(kind, object),
-        // Write the type first, as the real server does, because some clients look only at the start of a line.
+        // Write the type first, as the real server does, because some clients inspect only the start of a line.
         Format::Json | Format::Yaml => {
             format!("{{\"type\":\"{kind}\",\"object\":{object}}}\n").into_bytes()
         }
@@ -158,7 +158,7 @@ struct Watch {
     include_object: String,
     bookmarks: bool,
     initial: std::vec::IntoIter<Arc<Object>>,
-    /// True if the bookmark after the initial events was not sent yet.
+    /// True if the bookmark that ends the initial events has not been sent yet.
     initial_end: bool,
     columns_sent: bool,
     since: u64,

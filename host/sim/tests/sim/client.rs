@@ -27,7 +27,7 @@ pub(crate) struct Client {
     sender: Sender,
     authority: String,
     pub(crate) authorization: Option<String>,
-    /// The task that drives the connection; it ends with it.
+    /// The task that drives the connection. It finishes when the connection closes.
     pub(crate) connection: JoinHandle<Result<(), hyper::Error>>,
 }
 

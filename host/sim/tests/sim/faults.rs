@@ -1,4 +1,4 @@
-//! Tests how a client experiences each fault.
+//! Tests each injected fault from the client's point of view.
 
 use std::time::{Duration, Instant};
 

@@ -164,7 +164,7 @@ async fn a_machine_has_its_instance_while_it_is_to_run() {
     until(&mut client, &one, |vm| vm["status"]["ready"] == true).await;
     client.delete(&one).await;
     until(&mut client, MACHINES, |list| items(list).is_empty()).await;
-    // The machine is removed only after its instance.
+    // The VM is removed only after its instance.
     assert_eq!(client.get(&format!("{INSTANCES}/vm")).await.code, 404);
 }
 
@@ -243,7 +243,7 @@ async fn density() {
             created(&mut client, INSTANCES, &instance(&format!("vmi-{i}"))).await;
         }
         let created_in = begin.elapsed();
-        // Ask for a single remaining instance first, so that the answers stay small.
+        // Poll for a single unscheduled instance first, so that the responses stay small.
         let others = format!("{INSTANCES}?limit=1&labelSelector=load%3D1,!kubevirt.io/nodeName");
         until(&mut client, &others, |list| items(list).is_empty()).await;
         until(&mut client, INSTANCES, |list| {

@@ -1,4 +1,4 @@
-//! Tests watches, and the events that the life cycle of objects causes.
+//! Tests watches, and the watch events of object lifecycles.
 
 use std::io::Read as _;
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::client::{Client, start};
 
-/// A simulator with this many nodes, no other objects, and short delays.
+/// A configuration with this many nodes, one empty namespace, and short lifecycle delays.
 pub(crate) fn quick(nodes: u32) -> SimConfig {
     SimConfig {
         seed_objects: Seed {
@@ -35,7 +35,7 @@ pub(crate) async fn sim(config: SimConfig) -> (Sim, Client) {
     (sim, client)
 }
 
-/// Repeats a request until the answer meets a condition.
+/// Polls a path until the response satisfies a condition.
 pub(crate) async fn until(client: &mut Client, path: &str, fits: impl Fn(&Value) -> bool) -> Value {
     let mut last = Value::Null;
     for _ in 0..3000 {
@@ -468,7 +468,7 @@ async fn without_controllers_workloads_stay_as_they_are() {
     let pod =
         json!({"metadata": {"name": "p"}, "spec": {"containers": [{"name": "c", "image": "i"}]}});
     created(&mut client, PODS, &pod).await;
-    // When the single pod runs, the controllers would already have created the others.
+    // By the time the standalone pod runs, enabled controllers would have created the other pods.
     until(&mut client, PODS, |pods| items(pods).iter().all(is_running)).await;
     let sets = client.get(REPLICA_SETS).await.json();
     assert!(items(&sets).is_empty());

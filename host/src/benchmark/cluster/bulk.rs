@@ -1,4 +1,4 @@
-//! A bulk of a benchmark: its operations are checked and handed on, and its measurements are a phase of the report.
+//! A benchmark's bulk operation: validates and forwards its operations, and reports its measurements as a phase.
 
 use std::sync::Arc;
 
@@ -21,9 +21,9 @@ use crate::benchmark::{
     reported::Reported,
 };
 
-/// Most messages of failures that a plugin is given.
+/// Maximum number of error messages that are returned to the plugin.
 const MOST_MESSAGES: usize = 20;
-/// From this share of late actions on the pace is doubtful.
+/// The ratio of late actions at which the load generator counts as degraded.
 const LATE_SHARE: f64 = 0.01;
 
 pub(super) struct Changing {
@@ -110,12 +110,12 @@ fn for_plugin(outcome: &bulk::BulkOutcome) -> BulkOutcome {
     let phase = &outcome.phase;
     let seconds = phase.length.as_secs_f64();
     let errors = phase.series.iter().flat_map(|series| &series.errors);
-    // The class `http/409` does not tell existing objects from conflicts, so existing objects are also counted apart.
+    // The class `http/409` covers both AlreadyExists and Conflict, so AlreadyExists is also counted separately.
     let existing = (Code::AlreadyExists.to_string(), outcome.already_existing);
     let errors = errors
         .map(|(class, count)| (class.clone(), *count))
         .chain((outcome.already_existing > 0).then_some(existing));
-    // Plugins may forgive existing objects, so the messages of all other failures come first.
+    // Plugins may tolerate AlreadyExists, so the messages of all other errors come first.
     let mut classes: Vec<_> = outcome.messages.iter().collect();
     classes.sort_by_key(|(class, _)| outcome.already_existing > 0 && *class == "http/409");
     let messages = classes.into_iter().flat_map(|(_, messages)| messages);
@@ -157,7 +157,7 @@ fn settings(options: &BulkOptions, outcome: &bulk::BulkOutcome) -> Vec<(String, 
         .collect()
 }
 
-/// The pace of a bulk is doubtful when actions had to wait for others in flight.
+/// The load generator is degraded if too many actions had to wait for in-flight actions.
 fn verdict(outcome: &bulk::BulkOutcome) -> Verdict {
     let share = outcome.late as f64 / outcome.actions.max(1) as f64;
     if share < LATE_SHARE {

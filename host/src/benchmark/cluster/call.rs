@@ -1,4 +1,4 @@
-//! Calls that are made while the benchmark does other things, once or again and again.
+//! Background calls, made once or periodically while the benchmark continues.
 
 use std::{
     sync::Arc,
@@ -21,16 +21,16 @@ use crate::benchmark::{
     servers::room,
 };
 
-/// Enough for one call of each node of the largest clusters.
+/// Enough for one call per node in the largest clusters.
 const MAX_CALLS: usize = 20_000;
 const MAX_IN_FLIGHT: usize = 64;
-/// For replies that the benchmark has not taken. Further calls wait until there is room.
+/// Memory limit for replies that the benchmark has not read yet. Further calls wait for capacity.
 const MAX_WAITING_KIB: usize = 256 << 10;
-/// Each open call keeps its path or command in the memory of the host.
+/// Each open call keeps its path or command in host memory.
 const MAX_REQUEST_BYTES: usize = 8 << 10;
 const LEAST_PAUSE_MS: u64 = 100;
 
-/// Limits that hold for all calls of a run together.
+/// The limits that all calls of a run share.
 pub(in crate::benchmark) struct Calls {
     open: Arc<Semaphore>,
     in_flight: Arc<Semaphore>,
@@ -47,7 +47,7 @@ impl Default for Calls {
     }
 }
 
-/// A reply, with the room that it takes.
+/// A reply and the permit for its memory.
 type Waiting = (Result<Reply, Failure>, OwnedSemaphorePermit);
 
 struct Call {
@@ -122,7 +122,7 @@ impl CallHandle for Call {
     async fn next(&mut self, timeout_ms: u64) -> Result<Option<Reply>, Failure> {
         let replies = &mut self.replies;
         let next = async {
-            // Even a timeout of 0 takes a tick of the timer, which adds up over thousands of calls.
+            // Even a timeout of 0 takes one timer tick, which adds up over thousands of calls.
             if timeout_ms == 0 && replies.is_empty() && !replies.is_closed() {
                 return Ok(None);
             }

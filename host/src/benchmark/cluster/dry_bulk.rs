@@ -1,4 +1,4 @@
-//! A bulk in a dry run: records its operations for the preview, and denies them.
+//! A bulk operation in a dry run: records the operations for the preview and denies them.
 
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! Webhooks of a benchmark: HTTPS servers of this process, each with a certificate of its own, that API servers call.
+//! A benchmark's webhooks: in-process HTTPS servers that API servers call, each with its own certificate.
 
 mod body;
 mod listener;
@@ -39,14 +39,14 @@ use crate::benchmark::{
     servers::room,
 };
 
-/// Each open webhook has a port of this machine.
+/// Each open webhook occupies a local port.
 const MAX_WEBHOOKS: usize = 16;
-/// An API server sends all calls to a webhook on its own machine through one connection.
+/// An API server sends all calls to a webhook on the same machine over one connection.
 const MAX_CALLS: u32 = 100_000;
-/// Pause if no connection can be accepted, usually because too many files are open.
+/// Delay after a failed `accept`, which usually means that too many files are open.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Creating the object by which API servers learn of a webhook.
+/// The request that registers a webhook with the API server.
 const REGISTER: grant::Request<'static> = grant::Request {
     verb: Verb::Create,
     group: "admissionregistration.k8s.io",
@@ -81,7 +81,7 @@ struct Webhook {
 
 struct Handle(Arc<Webhook>);
 
-/// Starts a webhook that answers until the runtime of the run ends.
+/// Starts a webhook that serves requests until the run's runtime shuts down.
 pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookHandle>, Failure> {
     host.may_change()?;
     host.session.decide(&REGISTER).map_err(of_api)?;
@@ -111,7 +111,7 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
     Ok(Box::new(Handle(webhook)))
 }
 
-/// Makes a certificate for a host name or an address, which is its own authority.
+/// Generates a self-signed certificate for a host name or IP address. Returns it as PEM, with a TLS acceptor.
 fn certify(name: &str) -> Result<(String, TlsAcceptor), Box<dyn Error + Send + Sync>> {
     let made = rcgen::generate_simple_self_signed([name.to_owned()])?;
     let key = PrivateKeyDer::try_from(made.signing_key.serialize_der())?;
@@ -184,7 +184,7 @@ impl Webhook {
     }
 }
 
-/// The answer to an `AdmissionReview` or a `ConversionReview`; none if it is neither.
+/// Builds the response to an `AdmissionReview` or a `ConversionReview`. Returns `None` for any other input.
 fn reviewed(mut review: Value) -> Option<Value> {
     let mut request = review.get_mut("request")?.take();
     let mut response = json!({"uid": request.get("uid")?});

@@ -1,10 +1,11 @@
-//! Loads from runner groups: pods of the cluster, or processes of this machine.
+//! Loads sent by runner groups: pods in the cluster, or local processes.
 //!
-//! Each load is a group of its own. The measurements of its runners enter the run's report as if this process had taken
-//! them, and the group is removed at the end of the load, or of the run.
+//! Each load has its own group. The runners' measurements are added to the run's report as if this process had recorded
+//! them. The group is deleted when the load or the run ends.
 //!
-//! Requests of runners do not pass this process, whose gate could refuse them. So a group starts only if the benchmark is
-//! granted all rights that the profile needs, and pods get an account with exactly these rights.
+//! Runners' requests bypass this process, so its gate cannot deny them. A group therefore starts only if the
+//! benchmark's grants cover every permission that the profile needs, and pods get a service account with exactly those
+//! permissions.
 
 use std::{sync::Arc, time::Duration};
 
@@ -40,24 +41,24 @@ use crate::{
     runner_group::{Group, GroupOptions, Outcome, Placement, as_name, prepare},
 };
 
-/// Up to so many exchanges of all runners, and of one runner, each exchange is kept, so that kperf's result can list
-/// errors. Longer loads only count errors by class, unless the user wants raw data.
+/// Maximum number of raw exchanges to record, as (all runners, one runner). The kperf result needs them to list errors.
+/// Longer loads only count errors by class, unless the user requests raw data.
 const KEPT_EXCHANGES: (u64, u64) = (1_000_000, 100_000);
-/// One part of a runner's report always has room for these.
+/// This many exchanges always fit into one part of a runner's report.
 const EXCHANGES_PER_PART: u64 = 20_000;
-/// A group's name has at most 40 bytes; the rest tells runs and loads apart.
+/// A group name has at most 40 bytes. The remaining bytes identify the run and the load.
 const NAME_BYTES: usize = 26;
 
-/// What became of a group after its load.
+/// The result of cleaning up a group after its load.
 pub(super) struct Removed {
     run: RunId,
     clean: CleanReport,
-    /// Name of a group that stays because the user wants to keep it.
+    /// The group's name, if the user chose to keep the group.
     kept: Option<String>,
 }
 
 impl Host {
-    /// Returns once the runners send.
+    /// Starts a load in a runner group. Returns once the runners are sending.
     pub(super) async fn start_group(
         &self,
         placement: &Placement,
@@ -113,7 +114,7 @@ impl Host {
         let mut file = json!({
             "count": runners,
             "loadProfile": profile,
-            // If this process is killed, a clean-up of the run finds the group's objects by this label.
+            // If this process is killed, the run's cleanup finds the group's objects by this label.
             "labels": {OUTER_RUN_LABEL: run},
         });
         if let Some(parts) = parts.filter(|_| !wants_raw) {
@@ -123,7 +124,7 @@ impl Host {
         let file = file.map_err(|error| wrong(&error))?;
         let group_name = group_name(name, run, number);
         let plugins = Arc::clone(&self.loads.plugins);
-        // Compiles plugins, and may run them.
+        // Blocking: this compiles plugins and may run them.
         let prepared = tokio::task::spawn_blocking(move || {
             prepare(file, &group_name, options, &mut plugins.lock())
         });
@@ -139,7 +140,8 @@ impl Host {
         Ok(group)
     }
 
-    /// Ends groups that still run, and says what was removed. True if something is left that should not be.
+    /// Stops the groups that are still running and prints what was deleted. Returns whether there are unintended
+    /// leftovers.
     pub(super) async fn finish_groups(&self, placement: &Placement, live: &Live) -> bool {
         let started = std::mem::take(&mut *self.loads.groups.lock());
         for (stop, _) in &started {
@@ -191,7 +193,8 @@ impl Host {
     }
 }
 
-/// Parts of a runner's report that holds every exchange; none for a load with too many of them.
+/// Returns the number of report parts that a runner needs for all raw exchanges, or `None` if there may be too many
+/// exchanges.
 fn parts(resolved: &Resolved, runners: u32) -> Option<u64> {
     let totals: Option<Vec<u64>> = resolved.phases.iter().map(|phase| phase.total).collect();
     let of_one = totals?
@@ -202,7 +205,7 @@ fn parts(resolved: &Resolved, runners: u32) -> Option<u64> {
     fits.then_some(1 + of_one / EXCHANGES_PER_PART)
 }
 
-/// No other load, and no other run, has a group of that name.
+/// Returns a group name that is unique across loads and runs.
 fn group_name(load: &str, run: &str, number: u32) -> String {
     let noise = run.rsplit('-').next().unwrap_or_default();
     let noise: String = noise.chars().take(6).collect();
@@ -234,7 +237,7 @@ struct GroupLoad {
     keep: bool,
     cleanup_timeout: Duration,
     stop: Stop,
-    /// None once other loads may start as many runners.
+    /// `None` once the runners have been released for other loads.
     taken: Option<Taken>,
 }
 
@@ -257,7 +260,7 @@ impl GroupLoad {
                 if failed.exit == Exit::LeftBehind {
                     removed.clean.errors.push(failed.to_string());
                 }
-                // The caller may be gone.
+                // The receiver may have been dropped.
                 done.send(Err(of_failed(&failed))).ok();
                 return removed;
             }
@@ -277,8 +280,8 @@ impl GroupLoad {
                 .finding(Severity::Error, "load/runners", message);
         }
         if result.is_ok() {
-            // All runners have ended, so the plugin may start as many as soon as it has the outcome. After a failure some
-            // runners may be there until they are removed.
+            // All runners have exited, so the plugin may start as many new runners as soon as it has the outcome. After
+            // a failure, some runners may remain until they are deleted.
             self.taken = None;
         }
         done.send(result.map_err(|failed| of_failed(&failed))).ok();
@@ -331,7 +334,7 @@ impl GroupLoad {
             }
         }
         for metric in merged.metrics {
-            // The report computes both for the whole run.
+            // The report computes these two metrics for the whole run.
             if matches!(metric.name.as_str(), "achieved_rate" | "received_rate") {
                 continue;
             }
@@ -344,13 +347,13 @@ impl GroupLoad {
     }
 }
 
-/// The name that the profile gives a phase.
+/// Returns the phase's name, if the profile sets one.
 fn written(phase: &report::Phase, number: usize) -> Option<&str> {
     let is_default = phase.name == "load" || phase.name == format!("load-{}", number + 1);
     (!is_default).then_some(&*phase.name)
 }
 
-/// The phases of a merged report as phases of the run, which are named after their load.
+/// Converts the phases of a merged report to phases of the run, named after their load.
 fn phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
     let several = merged.phases.len() > 1;
     let phases = merged.phases.iter().enumerate();
@@ -364,7 +367,7 @@ fn phases(load: &str, merged: &report::Report) -> Vec<MeasuredPhase> {
                 .load_generator_status()
                 .unwrap_or(LoadGeneratorStatus::Degraded),
             findings: {
-                // Findings of a load with several phases do not say which phase they are about, but for failures.
+                // In a load with several phases, only failures can be attributed to a phase.
                 let findings = merged.findings.iter();
                 let own = findings.filter(|one| match one.code.starts_with(FAILED) {
                     true => phase.end_state() == Some(EndState::Failed),

@@ -1,4 +1,4 @@
-//! The plugin's handle of a load that is under way, whether a thread or a runner group sends it.
+//! The plugin's handle to a running load, whether a thread or a runner group sends it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +18,7 @@ use crate::benchmark::host::interrupted;
 pub(super) fn outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
     let all = SeriesSum::of("all", phases.iter().map(|phase| &phase.report.overall));
     let length_ns = phases.iter().map(|phase| phase.report.length_ns).sum();
-    // No phase follows one that did not complete.
+    // A phase that does not complete is always the last.
     let last = phases.last();
     LoadOutcome {
         sent: all.sent,
@@ -45,15 +45,15 @@ pub(super) fn outcome(phases: &[MeasuredPhase]) -> LoadOutcome {
 pub(super) struct Running {
     stop: Stop,
     outcome: oneshot::Receiver<Result<LoadOutcome, Failure>>,
-    /// Taken from `outcome` by `ended_within`.
+    /// The outcome, once `ended_within` has received it.
     ended: Option<Result<LoadOutcome, Failure>>,
     session: Arc<Session>,
-    /// Ends a load of which the plugin drops the handle.
+    /// Stops the load when the plugin drops the handle.
     drop: fn(&Stop),
 }
 
 impl Running {
-    /// Returns once the load has begun.
+    /// Waits until the load has started, then returns its handle.
     pub(super) async fn begun(
         stop: Stop,
         has_begun: oneshot::Receiver<()>,
@@ -80,7 +80,7 @@ impl Running {
                 });
                 Ok(Box::new(handle))
             }
-            // The outcome says why the load ended before it began.
+            // The outcome holds the reason why the load never started.
             Err(_) => match handle.end().await {
                 Ok(_) => Err(failure("failed", "the load ended before it began")),
                 Err(failure) => Err(failure),
@@ -126,7 +126,7 @@ fn of_thread(
 
 impl Drop for Running {
     fn drop(&mut self) {
-        // Without effect on a load that has ended.
+        // Has no effect if the load has already ended.
         (self.drop)(&self.stop);
     }
 }

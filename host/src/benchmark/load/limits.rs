@@ -1,5 +1,5 @@
-//! Limits on the loads of a benchmark: a plugin that wants too much must not use up the memory of this process, or start
-//! more runners than this machine or the cluster has room for.
+//! Limits on a benchmark's loads, so that a plugin cannot exhaust the memory of this process or start more runners than
+//! this machine or the cluster can hold.
 
 use std::sync::Arc;
 
@@ -13,15 +13,13 @@ use crate::{
     runner_group::Placement,
 };
 
-/// Loads at the same time.
+/// Maximum number of concurrent loads.
 const MAX_LOADS: u64 = 64;
-/// Loads in one run.
 const MAX_STARTED: u64 = 10_000;
-/// Runners of one load.
 const MAX_RUNNERS: u64 = 10_000;
-/// Runners of all loads at the same time, as pods of the cluster.
+/// Maximum number of concurrent runner pods, across all loads.
 const MAX_PODS: u64 = MAX_RUNNERS;
-/// Runners of all loads at the same time, as processes of this machine.
+/// Maximum number of concurrent local runner processes, across all loads.
 const MAX_PROCESSES: u64 = 64;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -38,9 +36,9 @@ struct Used {
 pub(super) enum Senders {
     /// This process, with the connections and clients of all runners.
     Own { conns: u32, clients: u32 },
-    /// One process of this machine for each runner.
+    /// One local process per runner.
     Processes,
-    /// One pod for each runner.
+    /// One pod per runner.
     Pods,
 }
 
@@ -64,7 +62,7 @@ impl Senders {
 #[derive(Default)]
 pub(super) struct LoadLimits(Arc<Mutex<Used>>);
 
-/// Held by a load as long as the load runs.
+/// A load's share of the limits. Released when dropped.
 #[derive(Debug)]
 pub(super) struct Taken {
     of: Arc<Mutex<Used>>,

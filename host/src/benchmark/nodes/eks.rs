@@ -1,10 +1,10 @@
-//! Virtual nodes in Amazon's clusters: EKS deletes nodes that EC2 does not know, unless they have the provider ID of a
-//! machine that EC2 knows.
+//! Virtual nodes on Amazon EKS. EKS deletes nodes that are unknown to EC2, unless they have the provider ID of an
+//! existing EC2 instance.
 
 use kperf_cluster::api::{ApiFailure, Cluster, Code, ListBounds, PatchType, Scope};
 use serde_json::json;
 
-/// Real nodes from which kperf takes the provider ID.
+/// Selects the real nodes from which kperf takes the provider ID.
 pub const INSTANCE_TYPE: &str = "node.kubernetes.io/instance-type=m4.large";
 
 /// The provider ID of a real node, if there is one.
@@ -23,10 +23,10 @@ pub fn no_provider_id() -> String {
     format!("--eks: there is no node with {INSTANCE_TYPE} and a provider ID")
 }
 
-/// EKS' own DaemonSets tolerate every taint, and their pods would never get ready on virtual nodes.
+/// The DaemonSets of EKS tolerate every taint, and their pods would never become ready on virtual nodes.
 const DAEMON_SETS: [&str; 2] = ["aws-node", "kube-proxy"];
 
-/// Removes the tolerations of EKS' DaemonSets, as far as the cluster has them.
+/// Removes the tolerations from those EKS DaemonSets that exist in the cluster.
 pub async fn keep_off_virtual_nodes(cluster: &Cluster) -> Result<(), ApiFailure> {
     let sets = cluster.kind("apps/v1", "DaemonSet").await?;
     let patch = json!({"spec": {"template": {"spec": {"tolerations": null}}}}).to_string();

@@ -1,4 +1,4 @@
-//! Limits on one part of a benchmark, judged while the benchmark goes on.
+//! Evaluates thresholds on one part of a benchmark while the benchmark is still running.
 
 use std::time::UNIX_EPOCH;
 
@@ -12,7 +12,7 @@ use kperf_runtime::{Failure, benchmark::Judged, failure};
 use super::Reported;
 
 impl Reported {
-    /// Judges what was reported of a part, together with `more` metrics that are not in the report yet.
+    /// Evaluates thresholds on the recorded results of a part, plus `extra_metrics` that are not in the report yet.
     pub(in crate::benchmark) fn judge(
         &self,
         part: &str,
@@ -26,7 +26,7 @@ impl Reported {
             .map_err(|error| failure("invalid", error.to_string()))?;
         let (phases, mut results) = self.part(part);
         results.metrics.extend(more);
-        // No limit is on a fact.
+        // Thresholds never refer to run facts, so the facts can be empty.
         let facts = RunFacts {
             run_id: String::new(),
             description: String::new(),

@@ -1,5 +1,5 @@
-//! Programs of the user's machine that a benchmark's files name, such as hooks. Only programs run that the user has
-//! allowed by name.
+//! Runs local programs that a benchmark's files specify, such as hooks. Only programs that the user has allowed by name
+//! may run.
 
 mod watchdog;
 
@@ -29,20 +29,21 @@ use tokio::process::{Child, Command};
 use self::watchdog::Watchdog;
 use crate::benchmark::host::interrupted;
 
-/// The end of a program's output is kept.
+/// Only this many bytes from the end of a program's output are returned.
 const OUTPUT_BYTES: u64 = 16 << 10;
-/// Between TERM and KILL.
+/// Time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(2);
-/// Between two looks if a process group is gone.
+/// Interval between checks whether a process group has exited.
 const LOOK: Duration = Duration::from_millis(10);
 
 pub(in crate::benchmark) struct Programs {
-    /// First words of commands.
+    /// Program names, matched against the first word of a command.
     allowed: Vec<String>,
-    /// For the cluster of the run. The file holds credentials: only this user can read it, and it is deleted with the run.
+    /// The kubeconfig for the run's cluster. It contains credentials, so only this user can read it, and it is deleted
+    /// when the run ends.
     kubeconfig: Option<NamedTempFile>,
     stop: Stop,
-    /// Each program leads a process group, in which it may leave processes behind.
+    /// Each program leads its own process group, whose other processes may outlive it.
     groups: Mutex<Vec<Pid>>,
     watchdog: Mutex<Option<Watchdog>>,
 }
@@ -103,7 +104,7 @@ impl Programs {
         Err(failure("not-found", message))
     }
 
-    /// With `expand`, variables of the environment are filled in.
+    /// Starts a program. If `expand` is set, environment variables in the command are expanded.
     pub(super) fn start(&self, command: &[String], expand: bool) -> Result<Program, Failure> {
         let command = expanded(command, expand);
         let (name, kubeconfig) = self.authorize(&command)?;
@@ -145,17 +146,17 @@ impl Programs {
     pub(in crate::benchmark) async fn end(&self) {
         let groups = std::mem::take(&mut *self.groups.lock());
         end(&groups).await;
-        // No program can start any more, so a watchdog has nothing left to do.
+        // No more programs can start, so the watchdog is no longer needed.
         *self.watchdog.lock() = None;
     }
 }
 
-/// Looks for a program as `execvp` does.
+/// Searches for a program as `execvp` does.
 fn is_installed(name: &str) -> bool {
     if name.contains('/') {
         return Path::new(name).is_file();
     }
-    // Without PATH, the C library has a default that only an attempt can try.
+    // Without PATH, the C library uses a default search path, which can only be checked by running the program.
     std::env::var_os("PATH").is_none_or(|path| {
         std::env::split_paths(&path).any(|directory| directory.join(name).is_file())
     })
@@ -172,10 +173,10 @@ fn expanded(command: &[String], expand: bool) -> Vec<String> {
         .collect()
 }
 
-/// Sends TERM, and KILL to groups that are still there after a while.
+/// Sends SIGTERM, then SIGKILL to the groups that still exist after the grace period.
 async fn end(groups: &[Pid]) {
     let signal = |signal| {
-        // An error means that the group is gone.
+        // An error means that the group no longer exists.
         let there = groups
             .iter()
             .filter(|group| killpg(**group, signal).is_ok());
@@ -209,7 +210,7 @@ impl ProgramHandle for Program {
             status = self.child.wait() => status.ok(),
             () = self.stop.stopped() => return Err(interrupted()),
             () = tokio::time::sleep(Duration::from_millis(timeout_ms)) => {
-                // A child that nobody waits for stays in its group as a zombie, which looks like a live process.
+                // Reap the child: as a zombie it would stay in its group and appear to be alive.
                 tokio::join!(end(self.group.as_slice()), self.child.wait()).1.ok();
                 None
             }

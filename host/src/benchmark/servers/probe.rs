@@ -1,4 +1,4 @@
-//! Asks an API server again and again if it is ready, while the benchmark does other things.
+//! Polls the readiness of an API server in the background.
 
 use std::{
     sync::Arc,
@@ -19,12 +19,12 @@ use tokio::{
 
 use super::room;
 
-/// Most probes that a benchmark may have at once.
+/// Maximum number of concurrent probes.
 const MAX_PROBES: usize = 16;
 const LEAST_PAUSE: Duration = Duration::from_millis(10);
-/// A server that does not answer for so long is not ready.
+/// A server that does not respond within this time counts as not ready.
 const DEADLINE: Duration = Duration::from_secs(5);
-/// A server that is being shut down still answers requests, so it counts as ready.
+/// A server that is shutting down still serves requests, so it counts as ready.
 const PATH: &str = "/readyz?exclude=shutdown";
 
 pub(in crate::benchmark) struct Probes {
@@ -43,7 +43,7 @@ struct State {
     /// Number of pauses so far.
     pauses: u64,
     found: Readiness,
-    /// When the first of the requests was sent that have all found the server not ready.
+    /// The send time of the first probe in the current sequence of failures.
     not_ready_since: Option<Instant>,
 }
 
@@ -55,7 +55,7 @@ impl Probes {
         }
     }
 
-    /// Needs a tokio runtime.
+    /// Must be called within a tokio runtime.
     pub(super) fn start(&self, every_ms: u64) -> Result<Box<dyn ProbeHandle>, Failure> {
         let every = Duration::from_millis(every_ms);
         if every < LEAST_PAUSE {
@@ -90,7 +90,7 @@ async fn ask(client: kube::Client, every: Duration, state: Arc<Mutex<State>>) {
         let asked = Instant::now();
         let is_ready = is_ready(&client).await;
         let mut state = state.lock();
-        // A request that a pause has overtaken does not count.
+        // Ignore the result if the probe was paused while the request was in flight.
         if state.pauses == pauses {
             state.note(asked, is_ready);
         }
@@ -142,7 +142,7 @@ impl ProbeHandle for Probe {
         let mut state = self.state.lock();
         state.is_paused = paused;
         state.pauses += u64::from(paused);
-        // The server is not watched in a pause, so a time without an answer ends here.
+        // The server is not probed during a pause, so the current outage ends here.
         if let Some(since) = state.not_ready_since.take() {
             state.lengthen(since.elapsed());
         }

@@ -1,4 +1,4 @@
-//! How long tracked objects took from a request or a milestone to another milestone.
+//! Computes the latency of tracked objects from a request or a milestone to another milestone.
 
 use kperf_cluster::track::ObjectRecord;
 use kperf_runtime::{Failure, failure};
@@ -15,12 +15,12 @@ enum Begin {
 enum Clock {
     /// When this host received the event.
     Received,
-    /// The time that the API has in the object, to the second or microsecond.
+    /// The timestamp in the API object, with a precision of seconds or microseconds.
     Api,
 }
 
 impl PluginTracker {
-    /// The latency of each object in nanoseconds, and how many objects have none.
+    /// Returns the latency of each object in nanoseconds, and the number of objects without a latency.
     pub(super) fn latencies(
         &self,
         from: &str,
@@ -72,18 +72,18 @@ impl PluginTracker {
             };
         }
         let created = self.created(object)?;
-        // An object may have reached the milestone before the request, as when an apply finds it there. Such an object
-        // has no latency, rather than one of 0.
+        // An object may have reached the milestone before the request, for example if an apply finds that it already
+        // exists. Such an object has no latency, rather than a latency of 0.
         let since_sent = end.checked_sub(created.sent_ns)?;
         Some(match from {
-            // The watch may tell of an object before the answer to its request is here.
+            // The watch event may arrive before the response to the request.
             Begin::Answered => end.saturating_sub(created.answered_ns),
             _ => since_sent,
         })
     }
 }
 
-/// None for a stamp that is not exact.
+/// Returns the time of a milestone, or `None` if its timestamp is missing or inexact.
 fn time_ns(object: &ObjectRecord, milestone: usize, clock: Clock) -> Option<u64> {
     let stamp = object.stamps.get(milestone)?.as_ref()?;
     if clock == Clock::Received {

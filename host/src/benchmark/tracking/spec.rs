@@ -1,4 +1,4 @@
-//! From the options of a tracker to what is watched for, checked.
+//! Validates a plugin's tracker options and converts them to a `TrackSpec`.
 
 use kperf_cluster::{
     api::Resource,
@@ -13,7 +13,7 @@ use serde_json::Value;
 
 const MOST_MILESTONES: usize = 32;
 const MOST_CAPTURES: usize = 16;
-/// They mean something else where a milestone can be named.
+/// These names have a special meaning wherever a milestone name is accepted.
 const RESERVED: [&str; 5] = ["", "gone", "present", "sent", "answered"];
 
 pub(super) fn of(options: &TrackerOptions, resource: &Resource) -> Result<TrackSpec, Failure> {

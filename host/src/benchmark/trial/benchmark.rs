@@ -1,4 +1,4 @@
-//! Runs a benchmark in a cluster that refuses every call: the plugin has to end, and to hand on the reason.
+//! Runs a benchmark against a host that denies every call. The plugin must terminate and propagate the error.
 
 use std::{
     sync::{
@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use super::{Checks, Outcome, waiter};
 
-/// A sleep of the plugin takes no time here, so this limits computing.
+/// Sleeps return immediately in this test, so the timeout limits only computation.
 const LONGEST: Duration = Duration::from_secs(60);
 
 pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
@@ -48,7 +48,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             Ok(Err(error)) if error.to_string().contains(REFUSAL) => {
                 Outcome::Passed("ends, and hands on why".to_owned())
             }
-            // A plugin may refuse a configuration that its schema allows.
+            // A plugin may reject a configuration that its schema allows.
             Ok(Err(error)) if asked == 0 => {
                 Outcome::Skipped(format!("it wants another configuration: {error}"))
             }
@@ -99,7 +99,7 @@ impl RunHost for Refusing {
     async fn sleep(&self, ms: u64) -> Result<(), Failure> {
         let ns = ms.saturating_mul(1_000_000);
         self.now_ns.fetch_add(ns, Ordering::Relaxed);
-        // Without this the time limit could not end a plugin that only sleeps.
+        // Yield, so that the timeout can interrupt a plugin that only sleeps.
         tokio::task::yield_now().await;
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Lets an exporter write a small report to every kind of destination, and then to a full disk.
+//! Tests an exporter: it writes a small report to every kind of destination, and then to a full disk.
 
 use std::sync::{
     Arc,
@@ -15,7 +15,7 @@ use serde_json::Value;
 
 use super::{Checks, waiter};
 
-/// Kinds of destinations that `--output` knows.
+/// The destination kinds that `--output` supports.
 const KINDS: [&str; 4] = ["file", "directory", "stdout", "http"];
 
 pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
@@ -31,11 +31,11 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             let sinks = Arc::new(Counted::default());
             let exported = export(plugin, config, kind, Arc::clone(&sinks));
             match waiter.wait(exported) {
-                // An exporter may refuse some kinds.
+                // An exporter may reject some kinds.
                 Err(Ended::AtBegin(error)) => refusals.push(format!("{kind}: {error}")),
                 Err(Ended::Later(error)) => return Err(format!("to a {kind}: {error}")),
                 Ok(()) => {
-                    // Some exporters write nothing about a plain load.
+                    // Some exporters write nothing for a plain load test.
                     let bytes = sinks.bytes.load(Ordering::Relaxed);
                     if bytes > 0 {
                         taken.get_or_insert(kind);
@@ -162,7 +162,7 @@ fn check_name(name: &str) -> Result<(), Failure> {
     ))
 }
 
-/// Counts bytes. With `is_full` it refuses them.
+/// Counts the bytes written. If `is_full` is set, every write fails.
 #[derive(Default)]
 struct Counted {
     bytes: Arc<AtomicUsize>,

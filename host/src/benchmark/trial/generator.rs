@@ -1,4 +1,4 @@
-//! Asks two instances of a generator with the same seed for their first requests, and compares them.
+//! Tests a generator: compares the first requests of two instances with the same seed.
 
 use std::{
     sync::Arc,
@@ -15,11 +15,11 @@ use crate::load::phases::shares_times;
 
 const REQUESTS: u32 = 10_000;
 const BATCH: u32 = 256;
-/// Arrival times that are compared.
+/// The number of arrival times to compare.
 const TIMES: usize = 4096;
-/// For slow generators.
+/// Limits the test of a slow generator.
 const LONGEST: Duration = Duration::from_secs(10);
-/// A generator that waits for answers gives empty batches for a while.
+/// A generator that waits for responses may return empty batches for a while.
 const MOST_EMPTY: u32 = 100;
 const SEED: u64 = 1;
 
@@ -28,7 +28,7 @@ struct Drawn {
     requests: u32,
     batches: u32,
     is_same: bool,
-    /// The last batches were empty, but not marked as the end.
+    /// The last batches were empty, but none was marked as `done`.
     waits_for_nothing: bool,
     in_calls: Duration,
     longest: Duration,
@@ -95,7 +95,7 @@ pub(super) fn check(
     }
 }
 
-/// The first arrival times of an instance, and the time before which it has no others.
+/// Returns the first arrival times of an instance, and the time up to which the list is complete.
 fn first_times(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
     let mut times = Vec::new();
     while times.len() < TIMES {
@@ -119,7 +119,8 @@ fn first_times(source: &mut Generator) -> Result<(Vec<u64>, u64), String> {
     Ok((times, end_ns))
 }
 
-/// Counts requests, as the times of two threads may differ from those of one by chance.
+/// Compares request counts rather than times, because the times of two threads may differ randomly from those of one
+/// thread.
 fn compare_times(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
     let end_ns = parts.iter().map(|(_, end_ns)| *end_ns).min().unwrap_or(0);
     let [one, first, second] = parts.map(|(times, _)| times.partition_point(|at| *at < end_ns));
@@ -170,7 +171,7 @@ fn draw(one: &mut Generator, other: &mut Generator) -> Result<Drawn, String> {
     };
     let mut empty = 0;
     while drawn.requests < REQUESTS && begin.elapsed() < LONGEST && empty < MOST_EMPTY {
-        // As in a slow run, which asks for one request at a time.
+        // Start as a low-rate run does, which fetches one request at a time.
         let limit = if drawn.batches == 0 { 1 } else { BATCH };
         if one.owns_arrivals() {
             drawn.is_same &=
@@ -189,7 +190,7 @@ fn draw(one: &mut Generator, other: &mut Generator) -> Result<Drawn, String> {
         drawn.batches += 1;
         drawn.requests += batch.count;
         empty = if batch.count == 0 { empty + 1 } else { 0 };
-        // A generator that observes outcomes may wait for one that does not come here.
+        // A generator that observes outcomes may be waiting for an outcome that this test does not produce.
         drawn.waits_for_nothing = empty == MOST_EMPTY && !one.wants_outcomes();
         if one.wants_outcomes() {
             one.observe(answers(&batch)).map_err(text)?;
@@ -202,7 +203,7 @@ fn draw(one: &mut Generator, other: &mut Generator) -> Result<Drawn, String> {
     Ok(drawn)
 }
 
-/// One request in three gets no answer.
+/// Simulates the outcomes of a batch. Every third request times out.
 fn answers(batch: &Batch) -> Outcomes {
     let count = batch.count as usize;
     let is_lost = |number: usize| number % 3 == 2;

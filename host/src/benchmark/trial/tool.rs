@@ -1,4 +1,4 @@
-//! Lets a tool plan a run, and read outputs without a result.
+//! Tests a tool plugin: it plans a run, and must reject outputs that contain no result.
 
 use std::sync::Arc;
 
@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::Checks;
 
-/// An address for documentation (RFC 5737).
+/// An address reserved for documentation (RFC 5737).
 const SERVER: &str = "192.0.2.1";
 
 pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {

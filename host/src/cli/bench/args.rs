@@ -1,4 +1,4 @@
-//! The words after `bench`. Which flags there are depends on the scenario, so they are read once its name is known.
+//! The arguments after `bench`. The available flags depend on the scenario, so they are parsed once its name is known.
 
 use std::ffi::OsString;
 
@@ -12,14 +12,14 @@ use super::{BenchFlags, SCENARIOS};
 #[derive(Clone, Debug)]
 pub struct BenchArgs {
     pub(super) scenario: String,
-    /// All flags, as written.
+    /// All flags, unparsed.
     pub(super) flags: Vec<OsString>,
 }
 
 const WORDS: &str = "words";
 
 impl BenchArgs {
-    /// Without a name there is nothing to run.
+    /// Builds the usage error for a missing scenario name.
     fn without_scenario(first: Option<&OsString>) -> clap::Error {
         let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");
         let message = match first {
@@ -38,7 +38,7 @@ impl BenchArgs {
 
 impl Args for BenchArgs {
     fn augment_args(command: Command) -> Command {
-        // Words after the name stay as they are: only the scenario's schema says which flags have a value.
+        // Arguments after the name stay unparsed: only the scenario's schema defines which flags take a value.
         let words = Arg::new(WORDS)
             .value_name("NAME] [FLAGS")
             .num_args(0..)
@@ -83,7 +83,7 @@ impl FromArgMatches for BenchArgs {
     }
 }
 
-/// Flags before the scenario's name, as words again.
+/// Converts the flags that were parsed before the scenario name back to command-line arguments.
 fn as_written(matches: &ArgMatches) -> Vec<OsString> {
     let known = BenchFlags::augment_args(Command::new("bench"));
     let mut words = Vec::new();

@@ -1,7 +1,8 @@
-//! A flag for every key of a benchmark's configuration, from its JSON Schema.
+//! Generates a flag for each key in a benchmark's configuration schema.
 //!
-//! `maxPods` is `--max-pods`; `--maxPods` is understood too. Keys that hold objects or lists, that are no words, and keys
-//! whose flag `bench` has itself, are set with `--set`.
+//! `maxPods` becomes `--max-pods`, with the alias `--maxPods`. Some keys get no flag and must be set with `--set`: keys
+//! whose value is an object or an array, keys with special characters, and keys that collide with a flag of `bench`
+//! itself.
 
 use clap::{Arg, ArgAction, ArgMatches, Args as _, Command, builder::Str, parser::ValueSource};
 use kperf_runtime::Plugin;
@@ -11,21 +12,21 @@ use serde_json::{Map, Value};
 use super::{BenchFlags, SCENARIOS};
 use crate::cli::plugin::inspect::default_of;
 
-/// `bench NAME` with all flags, by the schema of the scenario's configuration.
+/// Builds the `bench NAME` command from the common flags and the scenario's configuration schema.
 pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     let common = BenchFlags::augment_args(
         Command::new("bench")
             .bin_name(format!("kperf-host bench {name}"))
             .args_override_self(true),
     )
-    // Set after the flags: their struct sets an `about`, too.
+    // Set after adding the flags, because their struct also sets `about`.
     .about(summary.to_owned())
     .long_about(None::<&'static str>);
     let taken: Vec<String> = common
         .get_arguments()
         .filter_map(|arg| arg.get_long().map(str::to_owned))
         .collect();
-    // A schema may be a stranger's: its texts are made printable.
+    // The schema may come from an untrusted plugin, so sanitise its strings for the terminal.
     let flags = of_schema(&text::value(schema))
         .into_iter()
         .filter(|flag| !taken.contains(&flag.long));
@@ -48,7 +49,7 @@ pub fn command(name: &str, summary: &str, schema: &Value) -> Command {
     })
 }
 
-/// The flags that were given, and mean nothing to the scenario.
+/// Returns the flags that the user passed but that have no effect on the scenario.
 pub(super) fn without_effect(matches: &ArgMatches) -> impl Iterator<Item = &'static str> {
     KPERFS.into_iter().filter(move |long| {
         let id = idle_id(long);
@@ -56,7 +57,7 @@ pub(super) fn without_effect(matches: &ArgMatches) -> impl Iterator<Item = &'sta
     })
 }
 
-/// Flags that kperf takes with every scenario, even where they have no effect.
+/// Flags that kperf accepts for every scenario, even if they have no effect.
 const KPERFS: [&str; 6] = [
     "total",
     "duration",
@@ -70,14 +71,14 @@ fn idle_id(long: &str) -> String {
     format!("idle/{long}")
 }
 
-/// The keys that flags set, over a configuration.
+/// Overrides keys of `config` with the values of scenario flags.
 pub(super) fn on_top(plugin: &Plugin, mut config: Value, matches: &ArgMatches) -> Value {
     let Value::Object(object) = &mut config else {
         return config;
     };
     for flag in of_schema(&plugin.info().config_schema) {
         let id = flag.id();
-        // A flag that `bench` has itself is none of the scenario's.
+        // A key that collides with a flag of `bench` itself has no scenario flag.
         let is_given = matches.try_contains_id(&id).is_ok()
             && matches.value_source(&id) == Some(ValueSource::CommandLine);
         if let Some(text) = is_given.then(|| matches.get_one::<String>(&id)).flatten() {
@@ -87,12 +88,12 @@ pub(super) fn on_top(plugin: &Plugin, mut config: Value, matches: &ArgMatches) -
     config
 }
 
-/// The flag of a key.
+/// The flag for one configuration key.
 struct Flag {
     key: String,
     long: String,
     help: String,
-    /// Allowed values; empty = any.
+    /// Allowed values. Empty means that any value is allowed.
     choices: Vec<String>,
     is_text: bool,
     is_switch: bool,
@@ -139,7 +140,7 @@ impl Flag {
         })
     }
 
-    /// Differs from all ids of `bench` itself.
+    /// Returns the clap argument ID. The prefix prevents collisions with the arguments of `bench` itself.
     fn id(&self) -> String {
         format!("key/{}", self.key)
     }
@@ -168,7 +169,7 @@ impl Flag {
         arg
     }
 
-    /// A value of a wrong type stays text: the check against the schema says best what is wrong.
+    /// Parses a flag value. An unparsable value stays a string, because schema validation gives a better error message.
     fn value(&self, text: &str) -> Value {
         if self.is_text {
             return Value::from(text);

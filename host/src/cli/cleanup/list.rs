@@ -1,4 +1,4 @@
-//! `cleanup --list`: runs that left something behind.
+//! `cleanup --list`: lists the runs that have leftover objects.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,7 +18,7 @@ use crate::{
     terminal,
 };
 
-/// What is left of a run.
+/// The leftovers of one run.
 #[derive(Default)]
 struct Line {
     age: Option<Duration>,
@@ -95,7 +95,7 @@ fn render(lines: BTreeMap<RunId, Line>) -> String {
             || "?".to_owned(),
             |age| format!("{} min", age.as_secs() / 60),
         );
-        // No name from the server can add a column or a line.
+        // Sanitise the names, so that the server cannot inject columns or lines.
         let left = text::line(&line.left.join(","));
         out.push_str(&format!("{run}\t{age}\t{left}\n"));
     }

@@ -1,4 +1,4 @@
-//! `kperf-host compare --history`: a series of runs as a table, with a small curve of each number.
+//! Renders the result of `kperf-host compare --history` as a table with a sparkline for each metric.
 
 use kperf_results::compare::{Course, History, percent};
 use kperf_text::Page;
@@ -15,12 +15,12 @@ const COLUMNS: [&str; 7] = [
     "change",
     "verdict",
 ];
-/// Most numbers in the table.
+/// Maximum number of metrics in the table.
 const MOST: usize = 12;
-/// Widest curve, without the lines at its changes.
+/// Maximum width of a sparkline, excluding change point markers.
 const WIDTH: usize = 40;
 const LEVELS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-/// Differences below this part of a value look small, so that a calm number is a flat curve.
+/// Minimum vertical range of a sparkline, as a fraction of its highest value, so that a stable metric looks flat.
 const LEAST_SPAN: f64 = 0.2;
 
 pub(super) fn plain(history: &History) -> String {
@@ -65,13 +65,13 @@ pub(super) fn markdown(history: &History) -> String {
     text.into_text()
 }
 
-/// Numbers that changed, and all times together.
+/// Returns the trends in the table: the metrics that changed, and the overall latency.
 fn shown(history: &History) -> impl Iterator<Item = &Course> {
     let courses = history.courses.iter();
     courses.filter(|course| course.is_shown()).take(MOST)
 }
 
-/// How many numbers are not in the table.
+/// Returns the lines that summarise the metrics omitted from the table.
 fn others(history: &History) -> Vec<String> {
     let (changed, others): (Vec<&Course>, Vec<&Course>) =
         history.courses.iter().partition(|one| one.is_shown());
@@ -92,7 +92,7 @@ fn others(history: &History) -> Vec<String> {
     lines
 }
 
-/// One row for a number. Of several changes, the last is in the columns, and the curve shows all.
+/// Returns the table row of a metric. The columns describe the last change point; the sparkline shows all of them.
 fn cells(history: &History, course: &Course) -> [String; 7] {
     let row = &course.last;
     let since = course.changes.last();
@@ -111,7 +111,7 @@ fn cells(history: &History, course: &Course) -> [String; 7] {
     ]
 }
 
-/// A curve such as `▁▂▁▁│▇▇▆▇`, with a line before the first run after each change.
+/// Renders a sparkline such as `▁▂▁▁│▇▇▆▇`, with a vertical bar at each change point.
 fn curve(course: &Course) -> String {
     let runs = course.values.iter().flatten().count();
     let most = runs.div_ceil(WIDTH);

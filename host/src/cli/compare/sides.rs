@@ -1,4 +1,4 @@
-//! The reports on both sides of a comparison.
+//! Reads the reports to compare.
 
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,7 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _, bail_usage},
 };
 
-/// No run may count twice: not on one side, and not on both.
+/// Reads the reports of both sides. Rejects a run that appears twice, on the same side or on both.
 pub(super) fn read(
     before: &[PathBuf],
     after: &[PathBuf],
@@ -33,7 +33,7 @@ pub(super) fn read(
     Ok((before, after))
 }
 
-/// Reads the runs of a history. There may be hundreds, so it keeps only what is needed.
+/// Reads the runs of a history. There may be hundreds, so unneeded data is dropped.
 pub(super) fn read_all(files: &[PathBuf]) -> Result<Vec<Report>, Failed> {
     let files = documents(files)?;
     let folder = common_folder(files.iter());
@@ -47,7 +47,7 @@ pub(super) fn read_all(files: &[PathBuf]) -> Result<Vec<Report>, Failed> {
     })
 }
 
-/// A label says what each run is called. `shorten` takes away what is not needed.
+/// Reads the reports and adds each run's display name as the label `file`. `trim` drops unneeded data.
 fn reports(
     files: &[PathBuf],
     folder: &Path,
@@ -84,7 +84,7 @@ fn report(path: &Path) -> anyhow::Result<Report> {
     Ok(report)
 }
 
-/// The folder that all files are in.
+/// Returns the deepest directory that contains all the files.
 fn common_folder<'f>(files: impl Iterator<Item = &'f PathBuf>) -> PathBuf {
     let mut folders = files.filter_map(|file| file.parent());
     let mut common = folders.next().unwrap_or(Path::new("")).to_owned();
@@ -94,7 +94,7 @@ fn common_folder<'f>(files: impl Iterator<Item = &'f PathBuf>) -> PathBuf {
     common
 }
 
-/// What messages call a run: `after/1` for `/tmp/after/1.json`.
+/// Returns a run's name for messages: `after/1` for `/tmp/after/1.json`.
 fn name(file: &Path, folder: &Path) -> String {
     let name = file.strip_prefix(folder).unwrap_or(file).to_string_lossy();
     let name = name.strip_suffix(".gz").unwrap_or(&name);

@@ -1,4 +1,4 @@
-//! A comparison as a table, for a terminal or in Markdown.
+//! Renders a comparison as a plain-text or Markdown table.
 
 use kperf_results::{
     compare::{Comparison, Measure, Row, percent},
@@ -16,7 +16,7 @@ const COLUMNS: [&str; 6] = [
     "at least 95 % sure",
     "verdict",
 ];
-/// Further rows of a table in Markdown are folded away.
+/// Number of visible rows in a Markdown table. The remaining rows are collapsed.
 const SEEN: usize = 12;
 
 pub(super) fn plain(comparison: &Comparison) -> String {
@@ -62,7 +62,7 @@ pub(super) fn markdown(comparison: &Comparison) -> String {
     text.into_text()
 }
 
-/// A value before or after a change, which may be gone.
+/// Formats a value, or `-` if the metric is missing.
 pub(super) fn value(value: f64, measure: Measure) -> String {
     if value.is_nan() {
         "-".to_owned()

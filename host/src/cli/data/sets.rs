@@ -1,4 +1,4 @@
-//! Adds, deletes and lists sets of objects.
+//! Creates, deletes and lists data sets.
 
 use kperf_cluster::virtual_nodes::dataset::{self, DataError, DataKind, DataSpec};
 use serde_json::json;
@@ -31,7 +31,7 @@ pub(super) fn add(
     waiter
         .wait(dataset::add(cluster, spec, qps, burst, &stop, &news))
         .map_err(failed)?;
-    // A larger set may have been there. A user who may not list sets sees the number that was asked for.
+    // A larger set may already exist. If the user may not list sets, report the requested number.
     let names = std::slice::from_ref(&spec.name);
     let sets = dataset::list(cluster, spec.kind, &spec.namespace, names, &stop);
     let sets = waiter.wait(sets).unwrap_or_default();

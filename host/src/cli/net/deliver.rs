@@ -1,4 +1,4 @@
-//! Begin and end of a network run: exporters, the results file, tables and exit code.
+//! Reporting for a network run: exporters, the results file, tables and the exit code.
 
 use std::{path::Path, sync::Arc, time::SystemTime};
 
@@ -18,14 +18,15 @@ use crate::{
     terminal,
 };
 
-/// A run whose exporters are open.
+/// Reports the results of a run whose exporters have been started.
 pub struct Begun {
     facts: RunFacts,
     exports: Exports,
 }
 
 impl Begun {
-    /// `place` says where it is measured. Without a tool, only its results are known.
+    /// Starts the exporters. `location` describes where the benchmark runs. `tool` is `None` if only stored results are
+    /// available.
     pub fn new(
         outputs: Vec<ExportTarget>,
         run_id: String,
@@ -38,7 +39,7 @@ impl Begun {
         Ok(Self { facts, exports })
     }
 
-    /// Prints the tables, hands the report to the exporters, and says how the command ends.
+    /// Prints the tables, passes the report to the exporters, and returns the exit code.
     #[must_use]
     pub fn finish(self, run: &NetworkRun, limits: &Limits) -> Exit {
         let conclusion = network::conclude(&self.facts, run, limits);
@@ -48,7 +49,7 @@ impl Begun {
     }
 }
 
-/// Tries before the run that its results file can be written.
+/// Checks before the run that the results file is writable.
 pub fn check_results(file: Option<&Path>) -> anyhow::Result<()> {
     let Some(file) = file else { return Ok(()) };
     let failed = || format!("--results: cannot write {}", file.display());
@@ -63,7 +64,8 @@ pub fn check_results(file: Option<&Path>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns false, and says why, if the file cannot be written: results are shown and exported all the same.
+/// Writes the results file. On failure, prints the error and returns `false`, so that the results are still printed and
+/// exported.
 pub fn write_results(run: &NetworkRun, file: Option<&Path>, live: &Live) -> bool {
     let Some(file) = file else { return true };
     match ResultsFile::of(run).write(file) {
@@ -75,7 +77,7 @@ pub fn write_results(run: &NetworkRun, file: Option<&Path>, live: &Live) -> bool
     }
 }
 
-/// Ends all waiting when a run that is stopping is stopped once more.
+/// Returns a signal that cancels all waits when a stopping run is interrupted again.
 pub fn abort(stop: &Stop) -> Abort {
     let stop = stop.clone();
     Arc::new(move || {
@@ -84,8 +86,8 @@ pub fn abort(stop: &Stop) -> Abort {
     })
 }
 
-/// A run that was stopped before there was anything to measure is a run without tasks: exporters that have begun are told the
-/// end.
+/// Converts the orchestrator's result. A run that was stopped before any measurement becomes a run without tasks, so
+/// that the started exporters are finished properly.
 pub fn measured(
     result: Result<NetworkRun, NetworkError>,
     benchmark: &str,

@@ -1,4 +1,4 @@
-//! `kperf-host net launch`: a network benchmark between pods of a cluster, from its first object to its last.
+//! `kperf-host net launch`: deploys, runs and cleans up a network benchmark between pods in a cluster.
 
 use std::{
     path::{Path, PathBuf},
@@ -52,7 +52,7 @@ pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
     let start = SystemTime::now();
     let id = run_id::new(start, run_id::drawn_seed());
     let run_id: RunId = id.parse().or_exit(Exit::Failure)?;
-    // The manifest and messages show where results go.
+    // Use an absolute path, because the manifest and messages show it.
     args.output_directory = std::path::absolute(&args.output_directory).or_exit(Exit::Usage)?;
     let mut spec = deployment::spec(&args, &measurement, &prepared, paths, run_id)?;
     spec.check_settings().or_exit(Exit::Usage)?;
@@ -93,7 +93,7 @@ pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
     )
 }
 
-/// Checks rights and chooses nodes before anything is created.
+/// Checks permissions and selects nodes before anything is created.
 async fn preflight(
     cluster: &Cluster,
     spec: &mut LaunchSpec,
@@ -102,7 +102,7 @@ async fn preflight(
     live: &Live,
 ) -> Result<(), LaunchError> {
     match check_rights(cluster, &spec.namespace).await {
-        // Missing rights are told by the first refusal then.
+        // A missing permission then surfaces when the first request is denied.
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::NoSuchKind => {
             live.say("the server cannot be asked about rights");
         }
@@ -124,7 +124,7 @@ fn failed(error: LaunchError, target: &str) -> Failed {
     exit.because(error.context(target.to_owned()))
 }
 
-/// Certificates for the run, which do not stay on this machine's disk.
+/// Generates the run's certificates. They are not left on the local disk.
 fn credentials() -> Result<Credentials, Failed> {
     let folder = tempfile::tempdir()
         .context("cannot make a folder for the certificates")
@@ -135,7 +135,7 @@ fn credentials() -> Result<Credentials, Failed> {
         .or_exit(Exit::Failure)
 }
 
-/// Tries before the run that its results can be written.
+/// Checks before the run that the results directory is writable.
 fn writable(directory: &Path) -> anyhow::Result<()> {
     let failed = || {
         format!(
@@ -165,14 +165,14 @@ pub struct LaunchArgs {
     pub measure: MeasureArgs,
     #[command(flatten)]
     pub deployment: DeploymentArgs,
-    /// Longest run in all, from the start of the orchestrator.
+    /// Maximum duration of the whole run, from the start of the orchestrator.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
     pub deadline: Duration,
-    /// Longest for each of these: workers register (their images may have to be pulled first), lost ones come back,
-    /// everything is removed.
+    /// Timeout for each of these steps: worker registration (including image pulls), reconnection of lost workers, and
+    /// cleanup.
     #[arg(long, value_name = "TIME", default_value = "2m", value_parser = crate::cli::seconds_or_duration)]
     pub timeout: Duration,
-    /// Folder for the results file, BENCHMARK-RUN.json.
+    /// Directory for the results file, BENCHMARK-RUN.json.
     #[arg(
         long = "output-directory",
         aliases = ["outputFileDirectory", "output-file-directory"],
@@ -180,10 +180,10 @@ pub struct LaunchArgs {
         default_value = "."
     )]
     pub output_directory: PathBuf,
-    /// Print the objects that would be created, with placeholders for keys, and create nothing.
+    /// Print the manifests, with placeholders for keys, without creating anything.
     #[arg(long)]
     pub dry_run: bool,
-    /// Leave everything in the cluster at the end, to look at; `cleanup --run ID` removes it.
+    /// Keep all objects in the cluster for inspection; delete them later with `cleanup --run ID`.
     #[arg(long)]
     pub keep: bool,
     #[command(flatten)]
@@ -192,42 +192,42 @@ pub struct LaunchArgs {
     pub output: OutputArgs,
 }
 
-/// Where workers run, and with what.
+/// Placement, images and resources of the workers.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Deployment")]
 pub struct DeploymentArgs {
-    /// Namespace to make for the run, and to remove with it [default: kperf-net- and the run's id].
+    /// Namespace to create for the run and delete afterwards [default: kperf-net- followed by the run ID].
     #[arg(long, value_name = "NAME")]
     pub namespace: Option<String>,
-    /// Nodes that get workers, by a label selector; empty means every node.
+    /// Label selector for the nodes that run workers; empty selects all nodes.
     #[arg(
         long,
         value_name = "SELECTOR",
         default_value = "node-lifecycle=on-demand"
     )]
     pub node_labels: String,
-    /// Workers on each of them; pairs of one node need two [default: 1, or 2 with --pairs same-node].
+    /// Number of workers per node; same-node pairs need two [default: 1, or 2 with --pairs same-node].
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=100))]
     pub workers_per_node: Option<u16>,
-    /// Image with kperf-host and the measuring programs.
+    /// Worker image, containing kperf-host and the measurement tools.
     #[arg(long, alias = "workerImage", value_name = "IMAGE")]
     pub worker_image: String,
-    /// Image with kperf-host for the orchestrator [default: that of the workers].
+    /// Orchestrator image, containing kperf-host [default: the worker image].
     #[arg(long, aliases = ["orchImage", "orchestrator-image"], value_name = "IMAGE")]
     pub orch_image: Option<String>,
-    /// When images are pulled [default: the cluster's rule].
+    /// Image pull policy [default: the cluster's default].
     #[arg(long, value_name = "WHEN")]
     pub image_pull_policy: Option<PullPolicy>,
-    /// Put Istio's sidecars into the pods; refused for netperf and qperf.
+    /// Inject Istio sidecars into the pods; not supported for netperf and qperf.
     #[arg(long)]
     pub inject: bool,
-    /// Workers in the network of their nodes only: the same as --path host.
+    /// Run workers only in the host network; same as --path host.
     #[arg(long, conflicts_with = "paths")]
     pub host_network: bool,
-    /// A taint that pods tolerate: KEY, KEY=VALUE, either with :EFFECT, or * for all. Repeatable.
+    /// Taint that the pods tolerate: KEY[=VALUE][:EFFECT], or * for all taints. Repeatable.
     #[arg(long = "toleration", value_name = "TAINT")]
     pub tolerations: Vec<String>,
-    /// CPU that each worker requests, such as 2 or 500m.
+    /// CPU request of each worker, such as 2 or 500m.
     #[arg(
         long,
         value_name = "QUANTITY",
@@ -235,7 +235,7 @@ pub struct DeploymentArgs {
         hide_default_value = true
     )]
     pub worker_cpu: String,
-    /// Memory that each worker requests, such as 256Mi.
+    /// Memory request of each worker, such as 256Mi.
     #[arg(
         long,
         value_name = "QUANTITY",
@@ -243,20 +243,20 @@ pub struct DeploymentArgs {
         hide_default_value = true
     )]
     pub worker_memory: String,
-    /// Port of the orchestrator.
+    /// Port on which the orchestrator listens.
     #[arg(long, value_name = "PORT", default_value_t = 6000, value_parser = clap::value_parser!(u16).range(1024..))]
     pub orchestrator_port: u16,
 }
 
-/// When images are pulled.
+/// Image pull policy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "PascalCase")]
 pub enum PullPolicy {
-    /// For every pod.
+    /// Pull the image for every pod.
     Always,
-    /// When the node has none of that name.
+    /// Pull the image only if it is not on the node.
     IfNotPresent,
-    /// Never.
+    /// Never pull the image.
     Never,
 }
 

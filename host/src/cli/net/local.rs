@@ -1,4 +1,4 @@
-//! `kperf-host net run`: orchestrator and workers as processes on this machine, real tools, no cluster.
+//! `kperf-host net run`: runs the orchestrator and the workers as local processes, with real tools and no cluster.
 
 use std::{
     path::PathBuf,
@@ -68,20 +68,20 @@ Examples:
   kperf-host net run --benchmark ./nuttcp.wasm --allow nuttcp
 "))]
 pub struct RunArgs {
-    /// Worker processes; every ordered pair of them is measured.
+    /// Number of worker processes; every ordered pair of workers is measured.
     #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u8).range(2..=100))]
     pub workers: u8,
-    /// How long workers may take to register.
+    /// Maximum time to wait for workers to register.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
     pub timeout: Duration,
-    /// Longest run in all.
+    /// Maximum duration of the whole run.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
     pub deadline: Duration,
-    /// Keep journal and results here; a run that was cut short goes on where it was.
+    /// Directory for the journal and the results; an interrupted run resumes from it.
     #[arg(long, value_name = "DIR")]
     pub state: Option<PathBuf>,
-    /// Write the results file at the end: every task, with everything the tools wrote; `net report` reads it. What is
-    /// measured until then is in the journal of --state.
+    /// Write a results file at the end, with every task and the full tool output; `net report` reads it. Until then,
+    /// measurements are stored in the journal in --state.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
     #[command(flatten)]

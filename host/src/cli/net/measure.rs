@@ -1,4 +1,4 @@
-//! Flags that say what a network benchmark measures, wherever it runs.
+//! Flags that define a network measurement, shared by local and in-cluster runs.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _},
 };
 
-/// How tolerances are written, for `--help`.
+/// Help text for the tolerance syntax.
 pub const TOLERANCES: &str = "Tolerances between paths:
   PATH [METRIC] within N% of PATH
   The mean of the first path may be at most N % worse than that of the second,
@@ -28,26 +28,27 @@ pub const TOLERANCES: &str = "Tolerances between paths:
   is none where more is better. Misses end the command with code 3.
 ";
 
-/// What is measured.
+/// Measurement flags.
 #[derive(Clone, Debug, Args)]
 #[command(next_help_heading = "Measurement")]
 pub struct MeasureArgs {
-    /// The tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a plugin file.
+    /// Measurement tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a
+    /// plugin file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: String,
-    /// Set one parameter of the tool (see `plugin inspect`). Repeatable.
+    /// Set a tool parameter (see `plugin inspect`). Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// Measure every pair with each of these values of a parameter; several make a matrix. Repeatable.
+    /// Measure every pair with each of these parameter values; several parameters form a matrix. Repeatable.
     #[arg(long = "vary", value_name = "KEY=A,B,…")]
     pub vary: Vec<String>,
-    /// How often each pair is measured; from two on, results have a 95 % confidence interval.
+    /// Number of samples per pair; with two or more, results include a 95 % confidence interval.
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub samples: u32,
-    /// Least time limit of one task; the tool may ask for more.
+    /// Minimum timeout for each task; the tool may request a longer one.
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = crate::cli::seconds_or_duration)]
     pub task_limit: Duration,
-    /// A further program that workers may run, by its bare name, for tools of third parties. Repeatable.
+    /// Additional program that workers may run, for third-party tools: a name without a path. Repeatable.
     #[arg(long = "allow", value_name = "PROGRAM")]
     pub allow: Vec<String>,
     #[command(flatten)]
@@ -56,12 +57,12 @@ pub struct MeasureArgs {
     pub limits: LimitArgs,
 }
 
-/// Which pairs are measured, and over which paths.
+/// Flags that select the worker pairs and network paths to measure.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Pairs")]
 pub struct PairArgs {
-    /// Only pairs of workers that are on the same node, on other nodes, on other nodes of the same zone, or in other
-    /// zones; several add up [default: all].
+    /// Measure only worker pairs with this placement: same node, different nodes, different nodes in the same zone, or
+    /// different zones. Several values are combined [default: all].
     #[arg(
         long,
         value_name = "WHERE,…",
@@ -70,38 +71,38 @@ pub struct PairArgs {
             .try_map(|word| word.parse::<Placement>())
     )]
     pub pairs: Vec<Placement>,
-    /// Only over these paths, of those that workers have, such as pod, service or host; a pair needs them at both ends.
+    /// Measure only these network paths, such as pod, service or host; both workers of a pair must have the path.
     #[arg(long = "path", value_name = "PATH,…", value_delimiter = ',')]
     pub paths: Vec<String>,
-    /// Clients only on this node. Repeatable.
+    /// Run clients only on this node. Repeatable.
     #[arg(long = "client-node", value_name = "NODE")]
     pub client_nodes: Vec<String>,
-    /// Servers only on this node. Repeatable.
+    /// Run servers only on this node. Repeatable.
     #[arg(long = "server-node", value_name = "NODE")]
     pub server_nodes: Vec<String>,
-    /// Clients only in this worker. Repeatable.
+    /// Run clients only on this worker. Repeatable.
     #[arg(long = "client-worker", value_name = "WORKER")]
     pub client_workers: Vec<String>,
-    /// Servers only in this worker. Repeatable.
+    /// Run servers only on this worker. Repeatable.
     #[arg(long = "server-worker", value_name = "WORKER")]
     pub server_workers: Vec<String>,
 }
 
-/// What is good enough.
+/// Pass/fail criteria.
 #[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Limits")]
 pub struct LimitArgs {
-    /// A limit that decides about the exit code: METRIC OP LIMIT, for example
+    /// Pass/fail threshold that determines the exit code: METRIC OP LIMIT, for example
     /// `network_bandwidth_bits_per_second >= 1000000000`. Repeatable.
     #[arg(long = "threshold", value_name = "EXPRESSION")]
     pub thresholds: Vec<String>,
-    /// How much worse one path may be than another, for example `pod within 10% of host` (see below). Repeatable.
+    /// How much worse one path may perform than another, for example `pod within 10% of host` (see below). Repeatable.
     #[arg(long = "tolerance", value_name = "EXPRESSION")]
     pub tolerances: Vec<Tolerance>,
 }
 
 impl MeasureArgs {
-    /// The document that these flags stand for.
+    /// Converts the flags to a measurement definition.
     pub fn measurement(&self) -> Result<Measurement, Failed> {
         let mut parameters = Map::new();
         for set in &self.sets {
@@ -140,7 +141,7 @@ impl PairArgs {
     }
 }
 
-/// `KEY=A,B,…`; values are JSON where they read as such.
+/// Parses `KEY=A,B,…`. Each value is parsed as JSON if possible, and is a string otherwise.
 fn axis(text: &str) -> anyhow::Result<Axis> {
     let Some((key, values)) = text.split_once('=').filter(|(key, _)| !key.is_empty()) else {
         bail!("not KEY=A,B,…");
@@ -160,7 +161,7 @@ fn axis(text: &str) -> anyhow::Result<Axis> {
     })
 }
 
-/// By the commas that are in no list, object or text.
+/// Splits at commas that are outside JSON arrays, objects and strings.
 fn split(text: &str) -> impl Iterator<Item = &str> {
     let mut depth = 0_i32;
     let mut quoted = false;

@@ -1,4 +1,4 @@
-//! `kperf-host net orchestrator`: waits for workers, runs every task between them, keeps and hands over the results.
+//! `kperf-host net orchestrator`: waits for workers, runs all tasks between them, and stores and publishes the results.
 
 use std::{
     net::SocketAddr,
@@ -45,7 +45,7 @@ pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
     let publisher = hand_over::begin(place, args.allow_protected_context, &waiter)?;
     let progress = publisher.sender();
     let ended = measured(args, &waiter, stop, Some(progress), live);
-    // Failures are handed over as well: `net launch` waits for the end of this run.
+    // Publish failures too, because `net launch` waits for the final status of this run.
     let end = hand_over::End::of(ended.map(|(run, _)| run));
     live.say(&end.message);
     waiter
@@ -55,7 +55,7 @@ pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
-/// Measures, writes the results file, and delivers to the exporters.
+/// Runs the measurement, writes the results file, and passes the report to the exporters.
 fn measured(
     args: &OrchestratorArgs,
     waiter: &Waiter,
@@ -103,7 +103,7 @@ fn measured(
     } = prepared;
     let result = waiter.wait(async {
         let orchestrator = Orchestrator::bind(options).await?;
-        // Workers cannot know a port that the system chose.
+        // Print the address, because the OS may have chosen the port.
         live.say(&format!("listening on {}", orchestrator.address()));
         let stopped = async move { stop.stopped().await };
         orchestrator.run(variants, stopped).await
@@ -135,35 +135,35 @@ With --results-to the exit code is 0 when everything was handed over, whatever c
 "
 )]
 pub struct OrchestratorArgs {
-    /// What is measured (see below).
+    /// Measurement file (see below).
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// The tool, in place of the one in the file: a name or a plugin file.
+    /// Measurement tool, by name or plugin file; overrides the tool in the measurement file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: Option<String>,
-    /// Where workers reach it.
+    /// Address on which to listen for workers.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "0.0.0.0:6000")]
     pub listen: SocketAddr,
-    /// Directory with the run's certificates; made there if there are none.
+    /// Directory with the run's TLS certificates; they are generated if it is empty or missing.
     #[arg(long, value_name = "DIR")]
     pub tls: PathBuf,
-    /// Keep journal and results here; a run that was cut short goes on where it was.
+    /// Directory for the journal and the results; an interrupted run resumes from it.
     #[arg(long, value_name = "DIR")]
     pub state: PathBuf,
-    /// How many workers are to come.
+    /// Number of workers to wait for.
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(2..=10_000))]
     pub workers: u32,
-    /// How long workers may take to register, and lost ones to come back.
+    /// Maximum time to wait for workers to register, and for lost workers to reconnect.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
     pub timeout: Duration,
-    /// Longest run in all.
+    /// Maximum duration of the whole run.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
     pub deadline: Duration,
-    /// Write the results file at the end: every task, with everything the tools wrote.
+    /// Write a results file at the end, with every task and the full tool output.
     #[arg(long, value_name = "FILE")]
     pub results: Option<PathBuf>,
-    /// Say how far it is, and hand the results over, in ConfigMaps of the cluster that this runs in, which have to be
-    /// there: kube:NAMESPACE/NAME.
+    /// Publish progress and results to existing ConfigMaps in the cluster where the orchestrator runs:
+    /// kube:NAMESPACE/NAME.
     #[arg(long, value_name = "PLACE")]
     pub results_to: Option<Place>,
     /// Use the current context for --results-to even if it matches a glob in $KPERF_PROTECTED_CONTEXTS.
@@ -173,7 +173,7 @@ pub struct OrchestratorArgs {
     pub output: OutputArgs,
 }
 
-/// Makes certificates in a folder that is empty or missing.
+/// Uses the certificates in `directory`, or generates them if it is empty or missing.
 fn certificates(directory: &Path, live: &Live) -> Result<RunCertificates, Failed> {
     let is_empty = match std::fs::read_dir(directory) {
         Ok(mut entries) => entries.next().is_none(),

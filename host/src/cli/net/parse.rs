@@ -1,4 +1,4 @@
-//! `kperf-host net parse`: the output of a measuring program in, its numbers out.
+//! `kperf-host net parse`: extracts metrics from the output of a measurement tool.
 
 use std::{
     borrow::Cow,
@@ -72,30 +72,32 @@ Examples:
   kperf-host net parse --benchmark ./mine.wasm --exit-code 1 --stderr err.txt out.txt
 ")]
 pub struct ParseArgs {
-    /// The tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a plugin file.
+    /// Measurement tool: iperf3-tcp, netperf-tcp-rr, netperf-tcp-stream, qperf-tcp, fortio-tcp, fortio-http, or a
+    /// plugin file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: String,
-    /// The command that was run, for what its output does not say itself. Quotes as in a shell; nothing is run.
+    /// Command line that produced the output, for details that the output lacks. Uses shell quoting; it is not
+    /// executed.
     #[arg(long, value_name = "COMMAND")]
     pub command: Option<String>,
-    /// The status it exited with.
+    /// Exit code of the tool.
     #[arg(long, value_name = "N", conflicts_with_all = ["signal", "timed_out"], allow_negative_numbers = true)]
     pub exit_code: Option<i32>,
-    /// The signal that ended it, for example SIGTERM.
+    /// Signal that terminated the tool, for example SIGTERM.
     #[arg(long, value_name = "NAME")]
     pub signal: Option<String>,
-    /// The measuring program was ended at its time limit.
+    /// The tool was terminated because it timed out.
     #[arg(long)]
     pub timed_out: bool,
-    /// What it wrote to standard error, when that was kept apart.
+    /// File with the tool's standard error, if it was captured separately.
     #[arg(long, value_name = "FILE")]
     pub stderr: Option<PathBuf>,
-    /// What it wrote to standard output, or both streams mixed; - is standard input.
+    /// File with the tool's standard output, or with both streams combined; - reads standard input.
     #[arg(value_name = "STDOUT_FILE")]
     pub stdout: PathBuf,
 }
 
-/// The JSON object that is printed.
+/// Builds the JSON object that the command prints.
 pub fn document(benchmark: &str, parsed: &ParsedOutput) -> Value {
     match parsed {
         Ok(readings) => {
@@ -135,7 +137,7 @@ fn read(path: &Path) -> Result<String, Failed> {
     let bytes = bytes
         .with_context(|| format!("cannot read {}", path.display()))
         .or_exit(Exit::Usage)?;
-    // Programs may print names in other encodings than UTF-8.
+    // Tools may print names in encodings other than UTF-8.
     let text = kperf_text::decode(&bytes);
     Ok(text.map_or_else(
         |_| String::from_utf8_lossy(&bytes).into_owned(),

@@ -1,4 +1,4 @@
-//! How far a network run is, on stderr: a bar over its tasks on a terminal, else a line for each.
+//! Shows the progress of a network run on stderr: a progress bar on a terminal, otherwise one line per task.
 
 use std::sync::Arc;
 
@@ -11,19 +11,19 @@ use crate::{
     terminal::say,
 };
 
-/// The orchestrator calls it at each step.
+/// Called by the orchestrator for each progress event.
 pub type Callback = Arc<dyn Fn(Progress<'_>) + Send + Sync>;
 
 /// Shows the progress of one run.
 #[derive(Clone, Debug)]
 pub struct TaskProgress {
-    /// On a terminal.
+    /// Present only on a terminal.
     bar: Option<Bar>,
     main_metric: String,
 }
 
 impl TaskProgress {
-    /// `main_metric` is shown of every task.
+    /// `main_metric` is the metric to print for each task.
     pub fn new(live: &Live, main_metric: &str) -> Self {
         let bar = || Bar::new("[{bar:30}] {pos}/{len} {elapsed} (left {eta}) {msg}");
         Self {

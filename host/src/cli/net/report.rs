@@ -1,4 +1,4 @@
-//! `kperf-host net report`: the results file of an earlier run, judged, shown and exported.
+//! `kperf-host net report`: evaluates, prints and exports the results file of an earlier run.
 
 use std::{
     path::PathBuf,
@@ -36,13 +36,13 @@ pub fn run(args: &ReportArgs) -> Result<Exit, Failed> {
     let run_id = run_id::new(start, run_id::drawn_seed());
     let begun = Begun::new(outputs, run_id, start, tool.as_deref(), "a results file")?;
     Ok(match begun.finish(&run, &limits) {
-        // The run in the file was interrupted, not this command.
+        // The recorded run was interrupted, not this command.
         Exit::Interrupted => Exit::Failure,
         exit => exit,
     })
 }
 
-/// The run in the results file, and the tool that was named.
+/// Reads the run from the results file, and loads the tool if `--benchmark` is set.
 fn measured(
     args: &ReportArgs,
     plugins: &mut Plugins,
@@ -97,11 +97,11 @@ Examples:
   kperf-host net report theirs.json --benchmark netperf-tcp-rr --output json
 "))]
 pub struct ReportArgs {
-    /// The results file.
+    /// Results file to read.
     #[arg(value_name = "RESULTS_FILE")]
     pub results: PathBuf,
-    /// The tool that made the outputs, by name or plugin file, for files that do not say what was measured; without a
-    /// need for it, it must be the tool of the file.
+    /// Tool that produced the output, by name or plugin file. Required for files that contain only raw tool output;
+    /// otherwise it must match the tool recorded in the file.
     #[arg(long, value_name = "TOOL")]
     pub benchmark: Option<String>,
     #[command(flatten)]
@@ -110,7 +110,7 @@ pub struct ReportArgs {
     pub output: OutputArgs,
 }
 
-/// When the first task began.
+/// Returns the start time of the first task.
 fn began(measured: &NetworkRun) -> Option<SystemTime> {
     let first = measured
         .tasks
@@ -120,7 +120,8 @@ fn began(measured: &NetworkRun) -> Option<SystemTime> {
     UNIX_EPOCH.checked_add(Duration::from_millis(first))
 }
 
-/// Lets the tool read the outputs in the file of another program, whose states of tasks are numbers without documentation.
+/// Parses the raw output in another program's results file. Task states are derived from the output, because that
+/// format stores them as undocumented numbers.
 fn read_outputs(measured: &mut NetworkRun, file: &ResultsFile, tool: &PluginTool) {
     for (task, result) in measured.tasks.iter_mut().zip(&file.results) {
         match tool.parse(result.tool_output()) {

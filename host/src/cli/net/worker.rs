@@ -1,4 +1,4 @@
-//! `kperf-host net worker`: takes commands from an orchestrator; what it may run stands in the allow list.
+//! `kperf-host net worker`: runs an orchestrator's commands if the allow list permits them.
 
 use std::{path::PathBuf, time::Duration};
 
@@ -72,31 +72,32 @@ pub struct WorkerArgs {
     /// Host and port of the orchestrator.
     #[arg(long, value_name = "HOST:PORT")]
     pub orchestrator: String,
-    /// Name of this worker, unique in the run: that of its pod.
+    /// Name of this worker, unique within the run; in a cluster, the pod name.
     #[arg(long, value_name = "NAME", env = "KPERF_WORKER_NAME")]
     pub name: String,
-    /// A way to this worker's servers: `pod=10.0.0.7`, `service=NAME`. The first is its own address. Repeatable.
+    /// Address at which this worker's servers are reachable over a path: `pod=10.0.0.7`, `service=NAME`. The first is
+    /// the worker's own address. Repeatable.
     #[arg(long = "address", value_name = "PATH=HOST", required = true)]
     pub addresses: Vec<String>,
-    /// Name of its node.
+    /// Name of the worker's node.
     #[arg(long, value_name = "NAME", default_value = "", env = "KPERF_NODE_NAME")]
     pub node: String,
-    /// Zone of its node.
+    /// Zone of the worker's node.
     #[arg(long, value_name = "NAME", default_value = "", env = "KPERF_ZONE")]
     pub zone: String,
-    /// Directory with the run's certificates.
+    /// Directory with the run's TLS certificates.
     #[arg(long, value_name = "DIR")]
     pub tls: PathBuf,
-    /// A further program that may be run, by its bare name, for tools of third parties. Repeatable.
+    /// Additional program that the worker may run, for third-party tools: a name without a path. Repeatable.
     #[arg(long = "allow", value_name = "PROGRAM")]
     pub allow: Vec<String>,
-    /// How long to look for the orchestrator.
+    /// Maximum time to keep trying to connect to the orchestrator.
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = crate::cli::seconds_or_duration)]
     pub timeout: Duration,
-    /// End after this long, whatever the orchestrator says.
+    /// Exit after this long, regardless of the orchestrator.
     #[arg(long, value_name = "TIME", default_value = "30m", value_parser = crate::cli::seconds_or_duration)]
     pub deadline: Duration,
-    /// End when the orchestrator is lost, instead of looking for it again.
+    /// Exit instead of reconnecting when the connection to the orchestrator is lost.
     #[arg(long)]
     pub no_rejoin: bool,
 }

@@ -1,4 +1,4 @@
-//! `plugin component`: what a compiler of C or Go wrote, as a plugin.
+//! `plugin component`: converts a core module from a C or Go compiler into a plugin component.
 
 use std::{
     fs,
@@ -20,10 +20,10 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub struct ComponentArgs {
-    /// The core module.
+    /// Core WebAssembly module to convert.
     #[arg(value_name = "FILE")]
     pub module: PathBuf,
-    /// Write the plugin to this file.
+    /// File to write the plugin component to.
     #[arg(long, value_name = "FILE")]
     pub output: PathBuf,
 }

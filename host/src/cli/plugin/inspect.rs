@@ -1,4 +1,4 @@
-//! `plugin inspect`: what a plugin is, what it asks for, and how it is configured.
+//! `plugin inspect`: shows a plugin's identity, required grants and configuration.
 
 use std::sync::Arc;
 
@@ -42,13 +42,13 @@ pub(super) fn run(args: &InspectArgs) -> Result<Exit, Failed> {
 
 fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
     let found = plugins::find(name).or_exit(Exit::Plugin)?;
-    // Only a warning: inspecting a changed plugin is the step before locking it again.
+    // Only warn, because users inspect a changed plugin before they lock it again.
     if !found.bundled
         && let Err(error) = lock::check_argument(name, &sha256(&found.bytes))
     {
         terminal::warn(format_args!("{error:#}"));
     }
-    // By digest, as a tag may move between two requests.
+    // Load by digest, because a tag may move between two requests.
     let name = found.reference.as_deref().unwrap_or(name);
     let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
     let plugin = loaded.load(name).or_exit(Exit::Plugin)?;
@@ -56,7 +56,7 @@ fn load(name: &str) -> Result<(Arc<Plugin>, Found), Failed> {
     Ok((plugin, found))
 }
 
-/// The entry of a plugin in a list of published ones.
+/// Builds a plugin's entry for the list of published plugins.
 pub(super) fn entry(reference: &str) -> Result<Published, Failed> {
     let (plugin, found) = load(reference)?;
     let reference = (found.reference)
@@ -82,21 +82,21 @@ pub(super) fn entry(reference: &str) -> Result<Published, Failed> {
 
 #[derive(Debug, Args)]
 pub struct InspectArgs {
-    /// Path, name of a bundled plugin, or reference in a registry.
+    /// Path, built-in plugin name, or registry reference.
     pub plugin: String,
-    /// How to print.
+    /// Output format.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
-    /// Print the entry of a plugin in a registry for the list that `plugin search` reads.
+    /// Print a published plugin's entry for the list that `plugin search` reads.
     #[arg(long, conflicts_with = "output")]
     pub entry: bool,
 }
 
-/// Grants that a plugin will need.
+/// The grants that a plugin requires.
 struct Wanted {
-    /// None if they depend on a configuration that the plugin has no default for.
+    /// `None` if the grants depend on a configuration that has no default.
     grants: Option<Vec<Grant>>,
-    /// Grants of the plugin that cannot be read.
+    /// Grants that the plugin declares but that cannot be parsed.
     malformed: Vec<GrantError>,
 }
 
@@ -121,13 +121,14 @@ impl Wanted {
         }
     }
 
-    /// As few grants as say the same. Namespaces that a generator draws by chance become one grant for all of them.
+    /// Merges the grants into a minimal list. Namespaces that a generator picks at random become one grant that covers
+    /// all of them.
     fn joined(&self) -> Option<Vec<Grant>> {
         Some(grant::joined(self.grants.as_ref()?, 5))
     }
 }
 
-/// The grants for the requests that a generator makes by itself.
+/// Returns the grants that a generator's requests need with its default configuration.
 fn tried_out(plugin: &Arc<Plugin>, is_bundled: bool) -> Option<Vec<Grant>> {
     let entry = Entry {
         shares: 1,
@@ -137,7 +138,7 @@ fn tried_out(plugin: &Arc<Plugin>, is_bundled: bool) -> Option<Vec<Grant>> {
         files: Arc::new(Files::none()),
         place: plugin.info().name.clone(),
         is_from_file: false,
-        // Nothing is sent.
+        // No requests are sent.
         impersonates: false,
         user: None,
     };
@@ -166,7 +167,7 @@ fn describe(plugin: &Plugin, found: &Found, wanted: &Wanted) -> Value {
     })
 }
 
-/// The grants that a plugin needs from the user, one on each line.
+/// Describes the permissions that a plugin needs from the user, one per line.
 pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
     let line = match (world, grants) {
         ("exporter", _) => "nothing; it writes where --output says",
@@ -205,7 +206,7 @@ fn describe_text(plugin: &Plugin, found: &Found, wanted: &Wanted) -> String {
     )
 }
 
-/// The keys of the configuration, with their types and defaults.
+/// Describes the configuration keys, with their types and defaults.
 fn configuration(plugin: &Plugin) -> String {
     let schema = kperf_text::value(&plugin.info().config_schema);
     let empty = serde_json::Map::new();
@@ -233,7 +234,7 @@ fn configuration(plugin: &Plugin) -> String {
     text
 }
 
-/// Values that a key may have: `integer`, `histogram|summary`, …
+/// Describes the type or the allowed values of a key, such as `integer` or `histogram|summary`.
 fn kind(document: &Value, schema: &Value) -> String {
     let choices = kperf_runtime::choices(document, schema);
     if !choices.is_empty() {
@@ -251,7 +252,7 @@ fn kind(document: &Value, schema: &Value) -> String {
     }
 }
 
-/// ` [default: …]`, or nothing for a default that is empty.
+/// Returns ` [default: …]`, or an empty string if the default is missing or empty.
 pub(in crate::cli) fn default_of(schema: &Value) -> String {
     match schema.get("default") {
         None | Some(Value::Null) => String::new(),

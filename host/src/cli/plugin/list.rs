@@ -1,4 +1,4 @@
-//! `plugin list`: the plugins that come with kperf-host.
+//! `plugin list`: lists the built-in plugins.
 
 use clap::Args;
 use kperf_runtime::{PluginError, World};
@@ -11,7 +11,7 @@ use crate::{
 };
 
 pub(super) fn run(args: &ListArgs) -> Result<Exit, Failed> {
-    // Reads the components only: compiling all of them takes as long as a run.
+    // Inspect the components without compiling them: compiling all of them takes as long as a run.
     let mut rows: Vec<Row> = kperf_plugins::all()
         .iter()
         .map(|bundled| Row {
@@ -34,20 +34,20 @@ pub(super) fn run(args: &ListArgs) -> Result<Exit, Failed> {
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// How to print.
+    /// Output format.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
 }
 
-/// A line of `plugin list`.
+/// One row of `plugin list`.
 struct Row {
     name: &'static str,
     summary: &'static str,
-    /// Or why the plugin cannot be loaded.
+    /// The plugin's world, or the error that prevents loading it.
     world: Result<World, PluginError>,
 }
 
-/// Bundled plugins have the version of this program.
+/// Built-in plugins have the same version as kperf-host.
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 impl Row {

@@ -1,4 +1,4 @@
-//! `plugin new`: a folder with a plugin project that builds as it is.
+//! `plugin new`: creates a plugin project that is ready to build.
 
 use std::path::PathBuf;
 
@@ -40,21 +40,21 @@ pub(super) fn run(args: &NewArgs) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
-/// For which there are templates.
+/// Worlds that have a template.
 const WORLDS: [&str; 4] = ["benchmark", "exporter", "generator", "tool"];
 const LANGUAGES: [&str; 5] = ["c", "go", "javascript", "python", "rust"];
 
 #[derive(Debug, Args)]
 pub struct NewArgs {
-    /// Name of the plugin and of its folder: lower-case words joined by `-` or `_`.
+    /// Name of the plugin and its directory: lower-case words separated by `-` or `_`.
     pub name: String,
-    /// What kind of plugin.
+    /// Kind of plugin (its WIT world).
     #[arg(long, value_name = "WORLD", default_value = "generator", value_parser = WORLDS)]
     pub world: String,
-    /// What to write it in.
+    /// Programming language of the project.
     #[arg(long, value_name = "LANGUAGE", default_value = "rust", value_parser = LANGUAGES)]
     pub language: String,
-    /// Folder to create [default: ./NAME].
+    /// Directory to create [default: ./NAME].
     #[arg(long, value_name = "DIR")]
     pub path: Option<PathBuf>,
 }

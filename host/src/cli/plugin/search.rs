@@ -1,4 +1,4 @@
-//! `plugin search`: plugins that others have published, and bundled ones, by words of their names and summaries.
+//! `plugin search`: searches the names and summaries of published and built-in plugins.
 
 use std::path::PathBuf;
 
@@ -57,16 +57,17 @@ pub(super) fn run(args: &SearchArgs) -> Result<Exit, Failed> {
 
 #[derive(Debug, Args)]
 pub struct SearchArgs {
-    /// All must occur in the name or the summary. Without any, every published plugin is shown.
+    /// Search terms; all must occur in the name or summary. Without terms, all published plugins are listed.
     #[arg(value_name = "WORD")]
     pub words: Vec<String>,
-    /// Search this list of published plugins, instead of the one that came with kperf-host.
+    /// Search this list of published plugins instead of the built-in list.
     #[arg(long, value_name = "FILE")]
     pub list: Option<PathBuf>,
-    /// Fetch each published plugin that is found, and compare it with its entry. The exit code is 5 if one differs.
+    /// Download each matching published plugin and verify it against its entry. The exit code is 5 if any plugin
+    /// differs.
     #[arg(long, conflicts_with = "output")]
     pub check: bool,
-    /// How to print.
+    /// Output format.
     #[arg(long, value_name = "FORMAT", default_value = "text")]
     pub output: Format,
 }

@@ -1,4 +1,4 @@
-//! `plugin pull`, `plugin push` and `plugin lock`: plugins that others can name, and that stay what they were.
+//! `plugin pull`, `plugin push` and `plugin lock`: distributes plugins through OCI registries and pins them by digest.
 
 use std::{
     fs,
@@ -25,30 +25,30 @@ use crate::{
 
 #[derive(Debug, Args)]
 pub struct PullArgs {
-    /// `oci://HOST/NAME:TAG` or `oci://HOST/NAME@sha256:DIGEST`.
+    /// Plugin to download: `oci://HOST/NAME:TAG` or `oci://HOST/NAME@sha256:DIGEST`.
     #[arg(value_name = "REFERENCE")]
     pub reference: Reference,
-    /// Write the component to this file as well.
+    /// Also write the component to this file.
     #[arg(long, value_name = "FILE")]
     pub output: Option<PathBuf>,
 }
 
 #[derive(Debug, Args)]
 pub struct PushArgs {
-    /// The component: a path, or the name of a bundled plugin.
+    /// Component to publish: a path or the name of a built-in plugin.
     pub plugin: String,
-    /// `oci://HOST/NAME:TAG`. The account is that of `docker login` or `podman login`.
+    /// Destination, `oci://HOST/NAME:TAG`. Uses the credentials from `docker login` or `podman login`.
     #[arg(value_name = "REFERENCE")]
     pub reference: Reference,
 }
 
 #[derive(Debug, Args)]
 pub struct LockArgs {
-    /// Load profiles and runner groups; the lock is written beside each.
+    /// Load profiles or runner group files; the lock file is written to the directory of each.
     #[arg(required_unless_present = "plugins", value_name = "FILE")]
     pub files: Vec<PathBuf>,
-    /// Pin a plugin that you name on the command line, such as a benchmark or an exporter, in the lock of the working
-    /// directory. Repeatable.
+    /// Pin a plugin that you pass on the command line, such as a benchmark or an exporter, in the lock file of the
+    /// working directory. Repeatable.
     #[arg(long = "plugin", value_name = "PLUGIN")]
     pub plugins: Vec<String>,
 }
@@ -78,7 +78,7 @@ pub(super) fn push(args: &PushArgs) -> Result<Exit, Failed> {
         .or_exit(Exit::Usage);
     }
     let mut loaded = Plugins::new().or_exit(Exit::Failure)?;
-    // Only plugins that can be loaded are pushed.
+    // Push only plugins that load successfully.
     let plugin = loaded.load_argument(&args.plugin).or_exit(Exit::Plugin)?;
     let found = plugins::find(&args.plugin).or_exit(Exit::Plugin)?;
     let pushed = registry::push(&args.reference, &plugin, found.bytes)
@@ -88,7 +88,7 @@ pub(super) fn push(args: &PushArgs) -> Result<Exit, Failed> {
     say_reference(&pushed.to_string())
 }
 
-/// The reference that always leads to the same plugin, for scripts.
+/// Prints the immutable digest reference on stdout, for scripts.
 fn say_reference(reference: &str) -> Result<Exit, Failed> {
     terminal::write_data(format!("{reference}\n"))?;
     Ok(Exit::Success)
@@ -129,7 +129,7 @@ fn lock_argument(name: &str, plugins: &mut Plugins) -> Result<(), Failed> {
     Ok(())
 }
 
-/// Returns the number of plugins.
+/// Pins the third-party plugins of a file and returns their number.
 fn lock_plugins_of(file: &Path, plugins: &mut Plugins) -> Result<usize, Failed> {
     let profile = match recognise(file, plugins).or_exit(Exit::Usage)? {
         FileKind::RunnerGroup => {

@@ -1,4 +1,4 @@
-//! `plugin test`: what the host would say of a plugin later, a line for each check.
+//! `plugin test`: checks a plugin without a server and prints one line per check.
 
 use std::{path::PathBuf, sync::Arc, time::SystemTime};
 
@@ -62,22 +62,22 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
 Nothing is sent anywhere. The exit code is 5 if a check fails.
 ")]
 pub struct TestArgs {
-    /// Path, or name of a bundled plugin.
+    /// Plugin to test: a path or the name of a built-in plugin.
     pub plugin: String,
-    /// Set one key of the plugin's configuration. Repeatable.
+    /// Set a key of the plugin's configuration. Repeatable.
     #[arg(long = "set", value_name = "KEY=VALUE")]
     pub sets: Vec<String>,
-    /// The plugin's configuration, YAML or JSON; --set goes on top of it.
+    /// Plugin configuration file (YAML or JSON); --set overrides it.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
-    /// Files that a generator may read: those below this folder.
+    /// Directory from which a generator may read files.
     #[arg(long, value_name = "DIR")]
     pub files: Option<PathBuf>,
     #[command(flatten)]
     pub output: OutputArgs,
 }
 
-/// None = the plugin's own configuration.
+/// Builds the configuration from the flags. `None` means the plugin's default configuration.
 fn config(args: &TestArgs, plugin: &Plugin) -> Result<Option<Value>, Failed> {
     let base = match &args.config {
         Some(path) => read_config(path)?,

@@ -1,4 +1,4 @@
-//! `run` for a benchmark, which decides itself what is done: flags of loads mean nothing to it.
+//! `run` for a benchmark. The benchmark controls its own load, so load flags are rejected.
 
 use std::sync::Arc;
 

@@ -1,4 +1,5 @@
-//! Variables of the environment that a workload's files name in their templates. A plugin learns of no others.
+//! Finds the environment variables that a workload's templates reference. Only these variables are passed to the
+//! plugin.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -7,17 +8,17 @@ use std::{
 
 use kperf_text::file::{self, Kind};
 
-/// Files that a workload names, and that these name, are looked at up to this number.
+/// Maximum number of files to scan while following a workload's file references.
 const MOST_FILES: usize = 1000;
 
-/// Variables that the files of a workload name and the environment has.
+/// Returns the environment variables that are set and that the workload's files reference.
 pub(super) fn named_in(workload: &Path) -> BTreeMap<String, String> {
     let folder = workload.parent().unwrap_or(Path::new(""));
     let mut known = BTreeSet::from([workload.to_owned()]);
     let mut left = vec![workload.to_owned()];
     let mut names = BTreeSet::new();
     while let Some(path) = left.pop() {
-        // The plugin reports files that it needs and cannot read.
+        // Skip unreadable files: the plugin reports those that it needs.
         let Ok(text) = file::read(&path, Kind::WORKLOAD) else {
             continue;
         };
@@ -34,7 +35,7 @@ pub(super) fn named_in(workload: &Path) -> BTreeMap<String, String> {
     set.filter(|(name, _)| names.contains(name)).collect()
 }
 
-/// Names in templates: `{{.COUNT}}`, `{{env "MODE"}}`, `{{expandenv "$HOME/a"}}`.
+/// Extracts variable names from template actions such as `{{.COUNT}}`, `{{env "MODE"}}` and `{{expandenv "$HOME/a"}}`.
 fn variables(text: &str) -> impl Iterator<Item = &str> {
     let actions = text.split("{{").skip(1);
     let actions = actions.filter_map(|action| action.split("}}").next());
@@ -47,7 +48,7 @@ fn variables(text: &str) -> impl Iterator<Item = &str> {
     })
 }
 
-/// Files whose names stand in a text, as kube-burner finds them.
+/// Returns the existing files that `text` mentions, resolved as kube-burner resolves them.
 fn files(text: &str, folder: &Path) -> impl Iterator<Item = PathBuf> {
     let is_end = |letter: char| letter.is_whitespace() || "\"'`,[]{}()|".contains(letter);
     let own = folder.join(".").canonicalize().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `run FILE`: what kind of file it is decides which flags it stands for.
+//! `run FILE`: detects the file's format and translates it into the equivalent flags.
 
 use std::path::{Path, PathBuf};
 
@@ -18,7 +18,7 @@ use crate::{
 };
 
 impl RunArgs {
-    /// Turns `run FILE` into flags: `--profile FILE`, or `--plugin` and `--set` for the file of another tool.
+    /// Translates `run FILE` into flags: `--profile FILE`, or `--plugin` and `--set` for another tool's file.
     pub(super) fn apply_file(
         &mut self,
         file: PathBuf,
@@ -60,7 +60,7 @@ impl RunArgs {
     ) -> anyhow::Result<()> {
         let plugin = plugins.load(&workload.plugin)?;
         self.complete_sets(&workload, &plugin);
-        // Later settings win: --set over --variables, and both over the environment.
+        // Later settings take precedence: --set overrides --variables, and both override the environment.
         let environment = workload.environment;
         let mut sets: Vec<String> = environment
             .and_then(|environment| of_environment(environment, &file))
@@ -77,7 +77,7 @@ impl RunArgs {
                 "{key}={}",
                 Value::from(directory.to_string_lossy())
             ));
-            // `--files` is the user's own limit, and `/` would expose the whole machine.
+            // Do not extend an explicit `--files`, and never add `/`, which would expose the whole file system.
             if self.benchmark.files.is_none() && directory.parent().is_some() {
                 self.benchmark.working_directory = Some(directory);
             }
@@ -94,7 +94,8 @@ impl RunArgs {
         Ok(())
     }
 
-    /// Settings whose first word is no key of the plugin's configuration belong to the workload.
+    /// Prefixes settings whose first segment is not a key of the plugin's configuration, so that they apply to the
+    /// workload.
     fn complete_sets(&mut self, workload: &Workload, plugin: &Plugin) {
         let Workload {
             variables, paths, ..
@@ -117,11 +118,11 @@ impl RunArgs {
         }
     }
 
-    /// The path of a workload relative to `--files`, as the plugin reads it. Sets `--files` if the user did not.
+    /// Returns the workload's path relative to `--files`, as the plugin sees it. Sets `--files` if the user did not.
     fn below_files(&mut self, file: &Path, world: World) -> anyhow::Result<Value> {
         let folder = self.benchmark.files.get_or_insert_with(|| {
             let folder = folder_of(file);
-            // Tests of ClusterLoader2 name files beside their folder.
+            // ClusterLoader2 tests reference files in sibling directories.
             let above = folder_above(&folder).filter(|_| world == World::Benchmark);
             above.unwrap_or(folder)
         });
@@ -134,7 +135,7 @@ impl RunArgs {
     }
 }
 
-/// kube-burner's `--set` takes several values at once: `global.gc=false,jobs.0.qps=5`.
+/// Splits a `--set` with several assignments, as kube-burner accepts: `global.gc=false,jobs.0.qps=5`.
 fn several_paths(set: &str) -> Vec<String> {
     let is_path = |part: &str| {
         let path = part.split_once('=').map(|(path, _)| path);
@@ -149,7 +150,7 @@ fn several_paths(set: &str) -> Vec<String> {
     }
 }
 
-/// Variables of the environment that the templates of a workload may use, as one --set.
+/// Returns one `--set` value with the environment variables that the workload's templates may use.
 fn of_environment(environment: Environment, workload: &Path) -> Option<String> {
     let variables: Map<String, Value> = if let Some(prefix) = environment.prefix {
         std::env::vars()
@@ -167,7 +168,7 @@ fn of_environment(environment: Environment, workload: &Path) -> Option<String> {
     (!variables.is_empty()).then(|| format!("{into}={}", Value::from(variables)))
 }
 
-/// Whole numbers, floats, and words that Go reads as true or false; all else is a text, as in ClusterLoader2.
+/// Infers the type of a value as ClusterLoader2 does: integer, float, Go boolean, or else string.
 fn typed(text: String) -> Value {
     if let Ok(number) = text.parse::<i64>() {
         return number.into();
@@ -183,7 +184,7 @@ fn typed(text: String) -> Value {
     }
 }
 
-/// The variables of a file, each as one --set.
+/// Returns one `--set` value for each variable in a file.
 fn of_file(path: &Path, into: &str, rules: Rules) -> anyhow::Result<Vec<String>> {
     let mut document = read_by(path, rules)?;
     if rules == Rules::Kubernetes {
@@ -202,7 +203,7 @@ fn of_file(path: &Path, into: &str, rules: Rules) -> anyhow::Result<Vec<String>>
     }
 }
 
-/// The first document of a file, as the tool reads it for which it was written.
+/// Reads the first YAML document of a file, using the parsing rules of the tool that the file was written for.
 pub(in crate::cli) fn read_by(path: &Path, rules: Rules) -> anyhow::Result<Value> {
     let text = file::read(path, Kind::CONFIGURATION)?;
     let read = match yaml::key_twice(&text) {
@@ -212,7 +213,7 @@ pub(in crate::cli) fn read_by(path: &Path, rules: Rules) -> anyhow::Result<Value
     read.with_context(|| path.display().to_string())
 }
 
-/// The folder above, unless that is `/`, or this folder is hidden.
+/// Returns the parent directory, unless the parent is `/` or `directory` is hidden.
 fn folder_above(folder: &Path) -> Option<PathBuf> {
     let folder = folder.canonicalize().ok()?;
     let above = folder.parent()?;

@@ -1,4 +1,4 @@
-//! `run` for a load of requests.
+//! `run` for a load test.
 
 use anyhow::{anyhow, bail};
 
@@ -18,7 +18,8 @@ use crate::{
     },
 };
 
-/// A replay is the load of a generator with times of its own. It goes on until the generator has no more requests.
+/// Runs a load test. In a replay (`is_replay`), the generator schedules its own requests and runs until it has none
+/// left.
 pub(super) fn run(
     args: RunArgs,
     mut profile: Profile,
@@ -43,7 +44,7 @@ pub(super) fn run(
         if args.load.rate.is_some() {
             return Err(no_rate(&args, &mut plugins)).or_exit(Exit::Usage);
         }
-        // A watch keeps its client for minutes, and servers take about a hundred streams of a connection.
+        // A watch occupies its client for minutes, and servers allow about 100 concurrent streams per connection.
         profile.flags.client.get_or_insert(1000);
         profile.flags.conns.get_or_insert(10);
     }
@@ -73,7 +74,7 @@ pub(super) fn run(
     job.load.raw = args.output.raw_data;
     job.timeout = args.benchmark.timeout;
     if args.benchmark.dry_run {
-        // Without `--sim`, the load is meant for a cluster, and needs its grants.
+        // Without `--sim`, the load is intended for a real cluster, so its grants must be checked.
         job.access.is_harmless = args.target.sim.is_some();
         run::validate_load(&job, &specs)?;
         if !args.target.is_offline {
@@ -85,7 +86,7 @@ pub(super) fn run(
     run::run_load(job, &specs, live)
 }
 
-/// Why a generator with times of its own takes no `--rate`, and what changes its pace.
+/// Builds the error for `--rate` on a generator that schedules its own requests, with a hint on how to change its pace.
 fn no_rate(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
     let name = args.plugin.as_deref().unwrap_or_default();
     let plugin = plugins.load(name);
@@ -99,8 +100,8 @@ fn no_rate(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
     anyhow!("--rate: the plugin {name} gives its requests times of their own; {instead}")
 }
 
-/// Makes the run's credentials known before the first plugin is opened: plugins may read files at once, and get none that hold
-/// credentials. Errors are told later, when the credentials are used.
+/// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files
+/// that contain credentials must be withheld from them. Errors are reported later, when the credentials are used.
 fn read_credentials(args: &RunArgs) {
     let target = args.target.choice();
     target.and_then(|target| target.read_credentials()).ok();
@@ -108,7 +109,7 @@ fn read_credentials(args: &RunArgs) {
     prometheus.and_then(|access| access.authorization().ok());
 }
 
-/// Refuses limits on what nothing will measure, before the load is sent.
+/// Rejects thresholds on metrics that the run will not measure, before any load is sent.
 fn check_limits(job: &Job) -> anyhow::Result<()> {
     if let Some(source) = &job.prometheus {
         if source.queries.queries.is_empty() {

@@ -1,4 +1,4 @@
-//! Several runs by one command: of files, or of the tests of a suite.
+//! Several runs from one command: one per file, or one per test of a suite.
 
 use std::{
     ffi::OsStr,
@@ -18,8 +18,8 @@ use crate::{
     },
 };
 
-/// Runs them one after another, each with result files of its own. A missed limit does not end them; the exit code is the worst
-/// of all.
+/// Executes the runs in order, each with its own result files. A failed threshold does not stop later runs. Returns the
+/// highest exit code.
 pub(super) fn run(runs: Vec<(String, RunArgs)>, live: &Live) -> Result<Exit, Failed> {
     let mut worst = Exit::Success;
     let has_siblings = runs.len() > 1;
@@ -39,7 +39,7 @@ pub(super) fn run(runs: Vec<(String, RunArgs)>, live: &Live) -> Result<Exit, Fai
 }
 
 impl RunArgs {
-    /// The same command for each of several files, or for each test of a suite.
+    /// Splits the command into one run per file or per test of a suite. Returns `None` for a single run.
     pub(super) fn several(
         &self,
         plugins: &mut Plugins,
@@ -58,7 +58,7 @@ impl RunArgs {
             return Ok(None);
         };
         let runs = tests.into_iter().map(|test| {
-            // The test's name in JUnit's report, unless the user gives another.
+            // The label becomes the test's name in the JUnit report, unless the user overrides it.
             let label = (!test.identifier.is_empty()).then(|| format!("test={}", test.identifier));
             let name = match test.identifier {
                 none if none.is_empty() => test.config_path.display().to_string(),
@@ -66,7 +66,7 @@ impl RunArgs {
             };
             let one = Self {
                 inputs: vec![test.config_path],
-                // Tests of a suite differ by their overrides, so these win over the user's.
+                // The tests of a suite differ in their overrides, so these take precedence over the user's variables.
                 variables: [self.variables.clone(), test.override_paths].concat(),
                 labels: label.into_iter().chain(self.labels.clone()).collect(),
                 ..self.clone()
@@ -77,14 +77,14 @@ impl RunArgs {
     }
 }
 
-/// Says what the workload in a file would do, on a simulator. Variables and settings are those of `run`.
+/// Prints the plan of a workload file, using the simulator. `variables` and `sets` have the same meaning as for `run`.
 pub fn dry_run(
     file: &Path,
     variables: &[PathBuf],
     sets: &[String],
     live: &Live,
 ) -> Result<Exit, Failed> {
-    // `--live` excludes this flag, which all commands have.
+    // `--live` conflicts with the global flag `--plain`, so that flag must be defined.
     let plain = Arg::new("plain").long("plain").action(ArgAction::SetTrue);
     let command = RunArgs::augment_args(Command::new("run").arg(plain));
     let variables = variables.iter().map(|path| path.as_os_str());

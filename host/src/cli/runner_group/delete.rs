@@ -1,4 +1,4 @@
-//! `rg delete`: runner groups and their objects; with the last group its namespace.
+//! `rg delete`: deletes runner groups and their objects, and the namespace with the last group.
 
 use kperf_pods::group;
 

@@ -1,4 +1,4 @@
-//! Runner groups that are in a cluster.
+//! Finds runner groups in a cluster.
 
 use kperf_pods::group::{Found, find};
 use tokio::task::JoinSet;
@@ -23,7 +23,7 @@ pub(super) fn connect(args: &TargetArgs) -> Result<Connected, Failed> {
     cluster::connect(args, Waiter::with_threads(2).or_exit(Exit::Failure)?)
 }
 
-/// The groups that are named, or all.
+/// Returns the named groups, or all groups if `names` is empty.
 pub(super) fn named(
     connected: &Connected,
     namespace: &str,
@@ -48,7 +48,7 @@ pub(super) fn named(
     Ok(groups)
 }
 
-/// Does all work at the same time, and returns what came of it in the order of the work.
+/// Runs all futures concurrently and returns their outputs in the original order.
 pub(super) async fn all<T: Send + 'static>(
     work: impl IntoIterator<Item = impl Future<Output = T> + Send + 'static>,
 ) -> Vec<T> {

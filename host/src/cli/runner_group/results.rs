@@ -1,4 +1,4 @@
-//! `rg result`, and the end of `rg run --wait` and `rg run --local N`: reports merged, printed and exported.
+//! Merges, prints and exports the runners' reports, for `rg result`, `rg run --wait` and `rg run --local N`.
 
 use std::time::{Duration, Instant, SystemTime};
 
@@ -27,7 +27,7 @@ use crate::{
     terminal,
 };
 
-/// Pause between two looks for news of the observer.
+/// Interval between polls of the observer for new server metrics.
 const NEWS: Duration = Duration::from_millis(200);
 
 pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
@@ -62,7 +62,7 @@ pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
     wait(waited, &args.output, plugins, waiter, &stop, live)
 }
 
-/// Refuses outputs that several groups would write to the same place.
+/// Validates the outputs, and rejects destinations that several groups would share.
 pub(super) fn check_outputs(
     args: &OutputArgs,
     groups: &[&str],
@@ -70,7 +70,7 @@ pub(super) fn check_outputs(
 ) -> Result<(), Failed> {
     for group in groups {
         let outputs = output::prepare(&of_group(args, group), plugins)?;
-        // Opened for a moment: an exporter that refuses does so before the runners begin.
+        // Open the exporters briefly, so that a failing exporter is detected before the runners start.
         drop(Exports::begin(outputs, group)?);
     }
     let groups = groups.len();
@@ -84,17 +84,17 @@ pub(super) fn check_outputs(
     }
 }
 
-/// Groups that are waited for.
+/// Runner groups to wait for.
 pub(super) struct Waited {
-    /// With their names.
+    /// The groups, with their names.
     pub(super) running: Vec<(String, Running)>,
-    /// Longest wait; none = forever.
+    /// Maximum time to wait. `None` means no limit.
     pub(super) within: Option<Duration>,
-    /// Collects the numbers of the server that they load.
+    /// Scrapes the metrics of the API server under load.
     pub(super) observer: Option<Observer>,
 }
 
-/// Waits for groups at the same time, and prints them one after the other.
+/// Waits for all groups concurrently, then prints their results in order.
 pub(super) fn wait(
     waited: Waited,
     outputs: &OutputArgs,
@@ -108,7 +108,7 @@ pub(super) fn wait(
     let (observer, within) = (waited.observer, waited.within);
     let until_over = until_over(waited.running, within, observer.as_ref(), stop, live);
     let ended = waiter.wait(until_over);
-    // Reports are fetched after the last look at the server: that is no part of the load.
+    // Fetch the reports after the final scrape, so that these requests are not counted as load.
     let observed = observer.map(|observer| observer.finish(stop));
     let merging = ended.into_iter().map(|(mut group, ended)| {
         let stop = stop.clone();
@@ -147,7 +147,7 @@ pub(super) fn wait(
     }
 }
 
-/// Returns true for a group whose runners have all ended.
+/// Waits for all groups. A group's result is `Ok(true)` if all its runners have finished.
 async fn until_over(
     running: Vec<(String, Running)>,
     within: Option<Duration>,
@@ -174,7 +174,7 @@ async fn until_over(
     }
 }
 
-/// Lets the observer begin when the first group starts, and shows the server's numbers. Never ends.
+/// Restarts the observer when the first group starts, and then displays server metrics. Never returns.
 async fn look(observer: Option<&Observer>, mut starts: JoinSet<SystemTime>, live: &Live) {
     let Some(observer) = observer else {
         return std::future::pending().await;
@@ -193,7 +193,7 @@ async fn look(observer: Option<&Observer>, mut starts: JoinSet<SystemTime>, live
     }
 }
 
-/// The server's numbers while all groups ran, checked against the requests that the groups sent.
+/// Returns the server metrics for all groups combined, cross-checked against the requests that the groups sent.
 fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerResults {
     let reports = outcomes
         .iter()
@@ -210,7 +210,7 @@ fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerRe
     server
 }
 
-/// The first exit code that is no success.
+/// Returns the first exit code that is not a success.
 fn worse(one: Exit, other: Exit) -> Exit {
     if one == Exit::Success { other } else { one }
 }

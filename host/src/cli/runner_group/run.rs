@@ -1,4 +1,4 @@
-//! `rg run`: groups checked, made, and waited for if asked.
+//! `rg run`: validates and creates runner groups, and optionally waits for them.
 
 use std::time::Duration;
 
@@ -52,7 +52,7 @@ pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
     }
 }
 
-/// Names the target and counts down on behalf of the runners, which have no terminal.
+/// Prints the target and the confirmation countdown on behalf of the runners, which have no terminal.
 fn confirm(
     args: &RunArgs,
     groups: &[Group],
@@ -74,7 +74,7 @@ fn confirm(
     countdown::confirm_load(&target, &phases, &signals::stop())
 }
 
-/// Reads and checks the files of all groups.
+/// Reads and validates the files of all groups.
 fn prepared(
     args: &RunArgs,
     uris: &[SpecUri],
@@ -161,7 +161,7 @@ fn in_cluster(
         cluster,
         resolved,
     } = connected;
-    // All groups are checked before the first is made.
+    // Validate all groups before creating any.
     for group in groups {
         group.in_namespace(namespace)?;
     }
@@ -196,7 +196,7 @@ fn in_cluster(
     results::wait(waited, &args.output, plugins, waiter, &stop, live)
 }
 
-/// Says which groups were made, and fails if one was not.
+/// Prints the groups that were created. Fails if any group could not be created.
 fn say_started(
     groups: &[Group],
     started: Vec<Result<Running, Failed>>,
@@ -234,7 +234,8 @@ fn say_started(
     }
 }
 
-/// Others may have written the ConfigMap: rights, image and account in it count only if the user's flags say the same.
+/// Checks a group file from a ConfigMap, which is untrusted because others may have written it. Its grants and image
+/// must be confirmed by flags, and it must not set a service account.
 fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     if let Some(account) = &file.service_account {
         bail!(

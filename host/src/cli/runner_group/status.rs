@@ -1,4 +1,4 @@
-//! `rg status`: kperf's table, or the same as data.
+//! `rg status`: prints kperf's status table, or the same data in a machine-readable format.
 
 use kperf_pods::group::{Status, statuses};
 use serde_json::json;
@@ -15,7 +15,7 @@ use crate::{
 pub(super) fn run(args: &StatusArgs) -> Result<Exit, Failed> {
     let connected = connect(&args.place.target)?;
     let namespace = &args.place.namespace;
-    // An unknown name is an error.
+    // Fail if a name is unknown.
     if !args.groups.is_empty() {
         named(&connected, namespace, &args.groups)?;
     }
@@ -27,7 +27,7 @@ pub(super) fn run(args: &StatusArgs) -> Result<Exit, Failed> {
     Ok(Exit::Success)
 }
 
-/// kperf's columns, and how many are ready.
+/// Renders kperf's columns, plus the number of ready runners.
 fn text(found: &[Status]) -> String {
     let rows: Vec<Vec<String>> = found
         .iter()

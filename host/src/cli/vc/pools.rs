@@ -1,4 +1,4 @@
-//! Adds, deletes and lists pools of virtual nodes.
+//! Creates, deletes and lists pools of virtual nodes.
 
 use kperf_cluster::virtual_nodes::nodepool::{self, PoolEvent, PoolOptions, PoolSpec};
 use serde_json::json;

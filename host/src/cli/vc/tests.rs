@@ -31,6 +31,6 @@ fn batches_add_up() {
     assert_eq!(of(5, 2), named(&[("p-0", 2), ("p-1", 2), ("p-2", 1)]));
     assert_eq!(of(4, 2), named(&[("p-0", 2), ("p-1", 2)]));
     assert_eq!(of(1, 300), named(&[("p-0", 1)]));
-    // The check of the first pool refuses this.
+    // Validation of the first pool rejects zero nodes later.
     assert_eq!(of(0, 300), named(&[("p-0", 0)]));
 }

@@ -1,4 +1,4 @@
-//! Reads a YAML text into values, and remembers the line of each.
+//! Parses YAML and records the source position of each value.
 
 use std::{
     path::{Path, PathBuf},
@@ -15,7 +15,7 @@ use super::{
     problem::{Problem, ProfileError},
 };
 
-/// The values of a text, and their places in it.
+/// Parsed YAML values and their source positions.
 #[derive(Clone, Debug)]
 pub(super) struct Document {
     pub(super) file: PathBuf,
@@ -25,7 +25,7 @@ pub(super) struct Document {
 }
 
 impl Document {
-    /// If a key stands twice, `lenient` takes the last one, as kperf does.
+    /// With `lenient`, the last of duplicate keys wins, as in kperf.
     pub(super) fn parse(text: &str, file: &Path, lenient: bool) -> Result<Self, ProfileError> {
         let in_file = |problem: Problem| Problem {
             file: Some(file.to_owned()),
@@ -42,7 +42,7 @@ impl Document {
         })
     }
 
-    /// The value of a key as a document of its own. Its positions are those in the file.
+    /// Returns the value of `key` as a document. Positions still refer to the whole file.
     pub(super) fn below(&self, key: &str) -> Option<Self> {
         Some(Self {
             file: self.file.clone(),
@@ -63,12 +63,12 @@ impl Document {
             .is_some_and(|(_, node)| node.is_list())
     }
 
-    /// A scalar as written; none if it stands in quotes.
+    /// The source text of an unquoted scalar.
     pub(super) fn plain_text(&self, path: &str) -> Option<&str> {
         self.root.as_ref()?.find(path)?.1.plain_text()
     }
 
-    /// A problem at a path. If there is no such path, the line is that of its nearest part that exists.
+    /// Creates a problem at `path`. If the path does not exist, the position is that of its nearest existing ancestor.
     pub(super) fn problem(&self, path: &str, message: impl Into<String>) -> Problem {
         let mut nearest = Some(path);
         let mut position = None;
@@ -88,8 +88,8 @@ impl Document {
     }
 }
 
-/// Finds the place of each value. Call it before any text of a user is parsed: it refuses deep nesting and aliases of aliases,
-/// with which the parser would take forever or all memory.
+/// Finds the position of each value. Call this before parsing any user input: it rejects deep nesting and exponential
+/// alias expansion, which would exhaust time or memory in the parser.
 fn located(text: &str) -> Result<Located, Problem> {
     locate::locate(text).map_err(|refused| {
         let odd_blank = yaml::odd_blank(text, refused.at.0);
@@ -100,11 +100,11 @@ fn located(text: &str) -> Result<Located, Problem> {
     })
 }
 
-/// The values of a text, with their places. Mappings under `<<` are merged in.
+/// Parses YAML with source positions, and applies merge keys (`<<`).
 fn read_merged(text: &str, lenient: bool) -> Result<(Yaml, Located), Problem> {
     let text = text.trim_start_matches('\u{feff}');
     let located = located(text)?;
-    // kperf merges two mappings under one key into one that the user has not written, so refuse them.
+    // kperf merges duplicate mappings into a mapping that the user did not write, so reject them even in lenient mode.
     let mut refused = located.twice.iter();
     if let Some(twice) = refused.find(|twice| !lenient || twice.are_maps) {
         return Err(given_twice(twice, "keep one of them"));
@@ -113,7 +113,7 @@ fn read_merged(text: &str, lenient: bool) -> Result<(Yaml, Located), Problem> {
     let mut value: Yaml = if located.twice.is_empty() {
         parsed(text)?
     } else {
-        // JSON's values keep the last one under a key; YAML's would be refused.
+        // A JSON value keeps the last of duplicate keys; a YAML value would reject them.
         let last: Value = parsed(text)?;
         serde_yaml::to_value(last).map_err(no_values)?
     };
@@ -132,13 +132,13 @@ fn given_twice(twice: &Twice, so: &str) -> Problem {
     }
 }
 
-/// The values of a text by YAML 1.2, in which `0600` and `yes` are texts.
+/// Deserialises YAML 1.2, in which `0600` and `yes` are strings.
 fn parsed<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     let error = match serde_yaml::from_str(text) {
         Ok(value) => return Ok(value),
         Err(error) => error,
     };
-    // JSON has pairs of escapes for letters beyond U+FFFF, as Python writes emoji.
+    // JSON escapes characters beyond U+FFFF as surrogate pairs; Python writes emoji that way.
     if let Ok(value) = serde_json::from_str(text) {
         return Ok(value);
     }
@@ -150,20 +150,20 @@ fn parsed<T: DeserializeOwned>(text: &str) -> Result<T, Problem> {
     }))
 }
 
-/// Parses a YAML or JSON text.
+/// Parses YAML or JSON.
 pub fn from_yaml<T: DeserializeOwned>(text: &str) -> Result<T, ProfileError> {
     let text = text.trim_start_matches('\u{feff}');
     located(text)?;
     Ok(parsed(text)?)
 }
 
-/// Parses a YAML text into a JSON value, for configurations.
+/// Parses YAML into a JSON value, for configurations.
 pub fn yaml_value(text: &str) -> Result<Value, ProfileError> {
     let (value, _) = read_merged(text, false)?;
     to_json("", &value).map_err(|(path, message)| Problem::of_flags(&path, message).into())
 }
 
-/// Converts a value to JSON. An error is the path of a value that JSON cannot express, and the reason.
+/// Converts a YAML value to JSON. On failure, returns the path of the value that JSON cannot represent, and the reason.
 pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String)> {
     Ok(match value {
         Yaml::Null => Value::Null,

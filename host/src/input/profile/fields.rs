@@ -1,4 +1,5 @@
-//! Reads typed values from the keys of a mapping. Strict about names and types, but takes what kperf's YAML 1.1 takes.
+//! Reads typed values from a YAML mapping. Strict about key names and types, but accepts the YAML 1.1 forms that kperf
+//! accepts.
 
 use serde_json::Value;
 use serde_yaml::{Mapping, Value as Yaml};
@@ -10,7 +11,7 @@ use super::{
 };
 use crate::terminal::closest::closest;
 
-/// Reads values from mappings, and collects problems.
+/// Reads values from mappings and collects problems.
 pub(super) struct Reader<'a> {
     pub(super) document: &'a Document,
     pub(super) lenient: bool,
@@ -28,7 +29,7 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// None for a value that JSON cannot express, which is a problem.
+    /// Converts a value to JSON. Records a problem and returns `None` if JSON cannot represent the value.
     pub(super) fn json(&mut self, path: &str, value: &Yaml) -> Option<Value> {
         let json = to_json(path, value);
         json.map_err(|(path, message)| self.problem(&path, message))
@@ -38,7 +39,7 @@ impl<'a> Reader<'a> {
         self.problems.push(self.document.problem(path, message));
     }
 
-    /// Reports unknown keys. True if there are none.
+    /// Reports unknown keys. Returns whether all keys are known.
     pub(super) fn known_keys(&mut self, path: &str, map: &Mapping, known: &[&str]) -> bool {
         let mut all_known = true;
         for key in map.keys() {
@@ -70,7 +71,7 @@ impl<'a> Reader<'a> {
         all_known
     }
 
-    /// A text. As in kperf, a number or truth value without quotes is the text that was written.
+    /// Reads a string. As in kperf, an unquoted number or boolean is read as its source text.
     pub(super) fn text(&mut self, path: &str, map: &Mapping, key: &str) -> Option<String> {
         let value = given(map, key)?;
         let path = locate::child(path, key);
@@ -96,7 +97,7 @@ impl<'a> Reader<'a> {
         let path = locate::child(path, key);
         let whole = match value {
             Yaml::Number(number) => number.as_i64().or_else(|| {
-                // 1e3 is a whole number, too; beyond 2^53 a float is not exact.
+                // 1e3 is an integer too. Floats are not exact beyond 2^53.
                 let float = number.as_f64()?;
                 (float.fract() == 0.0 && float.abs() < 9_007_199_254_740_992.0)
                     .then_some(float as i64)
@@ -130,7 +131,7 @@ impl<'a> Reader<'a> {
     pub(super) fn boolean(&mut self, path: &str, map: &Mapping, key: &str) -> Option<bool> {
         let value = given(map, key)?;
         let path = locate::child(path, key);
-        // kperf reads YAML 1.1, where these words are truth values too.
+        // kperf reads YAML 1.1, in which these words are booleans too.
         let words = self.document.plain_text(&path).map(str::to_ascii_lowercase);
         match (value, words.as_deref()) {
             (Yaml::Bool(value), _) => Some(*value),
@@ -144,12 +145,12 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// The value of a key; none for null, too.
+/// Returns the value of `key`, treating null as missing.
 pub(super) fn given<'a>(map: &'a Mapping, key: &str) -> Option<&'a Yaml> {
     map.get(key).filter(|value| !value.is_null())
 }
 
-/// None unless the value is a list of nothing but texts.
+/// Returns `None` unless the value is a list of strings.
 pub(super) fn as_texts(value: &Yaml) -> Option<Vec<String>> {
     let items = value.as_sequence()?.iter();
     items.map(|item| item.as_str().map(str::to_owned)).collect()

@@ -1,4 +1,4 @@
-//! kperf's spec files of runner groups: a load profile, how many run it, and where. Read as strictly as profiles.
+//! kperf's runner group spec files: a load profile, a runner count and placement. Validated as strictly as profiles.
 
 use std::{collections::BTreeMap, path::Path, time::Duration};
 
@@ -31,45 +31,45 @@ const TOP: &[&str] = &[
     "readyTimeout",
     "reportParts",
 ];
-/// Kubernetes counts failures by index up to here.
+/// The largest Job for which Kubernetes counts failures per index.
 const MAX_COUNT: i64 = 100_000;
 const MAX_PARTS: i64 = 64;
 
-/// A spec file of a runner group, as written. kperf's files do not have the keys from `name` on.
+/// A runner group spec file, as written. The fields from `name` onwards are not part of kperf's format.
 #[derive(Clone, Debug)]
 pub struct GroupFile {
     pub count: u32,
-    /// For each runner.
+    /// The load that each runner sends.
     pub profile: Profile,
-    /// Required labels of nodes, each with the values it may have.
+    /// Required node labels, each with its allowed values.
     pub affinity: Vec<(String, Vec<String>)>,
-    /// An existing account for the runners.
+    /// An existing service account for the runners.
     pub service_account: Option<String>,
     /// `apiVersion:kind:name:uid`.
     pub owner: Option<String>,
     pub name: Option<String>,
-    /// Image with `kperf-host`.
+    /// An image that contains `kperf-host`.
     pub image: Option<String>,
-    /// `Always`, `IfNotPresent` or `Never`; or empty.
+    /// `Always`, `IfNotPresent`, `Never`, or empty.
     pub image_pull_policy: String,
-    /// As in a manifest.
+    /// Tolerations, as in a pod manifest.
     pub tolerations: Vec<Value>,
-    /// As in a manifest; null = none.
+    /// Resource requests and limits, as in a pod manifest. Null if unset.
     pub resources: Value,
-    /// Of the Job and its pods.
+    /// Labels of the Job and its pods.
     pub labels: BTreeMap<String, String>,
-    /// What plugins that do not come with kperf-host may ask of the server.
+    /// The API requests that third-party plugins may make.
     pub grants: Vec<Grant>,
-    /// How long runners that are ready wait for the others.
+    /// How long ready runners wait for the others.
     pub ready_timeout: Option<Duration>,
-    /// Most parts of 700 KiB in one report.
+    /// Maximum number of 700 KiB parts per report.
     pub report_parts: Option<u32>,
     pub warnings: Vec<Problem>,
     document: Document,
 }
 
 impl GroupFile {
-    /// For messages: `group.yaml:3:1: nodeAffinity`.
+    /// Formats the location of a key for messages, such as `group.yaml:3:1: nodeAffinity`.
     pub fn place(&self, path: &str) -> String {
         self.document.problem(path, "").place()
     }
@@ -79,7 +79,7 @@ pub fn read_group(path: &Path, lenient: bool) -> Result<GroupFile, ProfileError>
     group(&file::read(path, Kind::RUNNER_GROUP)?, path, lenient)
 }
 
-/// Reads a spec file from its text. `file` is for messages, and plugin paths are relative to it.
+/// Parses a spec file. `file` is used in messages and as the base of plugin paths.
 pub fn group(text: &str, file: &Path, lenient: bool) -> Result<GroupFile, ProfileError> {
     let document = Document::parse(text, file, lenient)?;
     let mut reader = Reader::new(&document, lenient);
@@ -115,7 +115,7 @@ pub fn group(text: &str, file: &Path, lenient: bool) -> Result<GroupFile, Profil
 }
 
 impl Reader<'_> {
-    /// The file without its profile.
+    /// Reads all fields except the profile.
     fn group(&mut self, document: &Document) -> Option<GroupFile> {
         let Yaml::Mapping(top) = &document.value else {
             self.problem(

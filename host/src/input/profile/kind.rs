@@ -1,17 +1,17 @@
-//! kperf's kinds of requests. Each is another name for a bundled plugin, with its keys as the configuration of that plugin.
+//! kperf's request kinds. Each kind is an alias for a built-in plugin, and its keys are that plugin's configuration.
 //!
-//! Here are only the names of keys, for lines and suggestions. The plugin checks the values.
+//! Only key names are listed here, for line numbers and suggestions. The plugin validates the values.
 
 #[derive(Debug)]
 pub(super) struct Kind {
-    /// kperf's name for it.
+    /// kperf's name for the kind.
     pub(super) key: &'static str,
     pub(super) plugin: &'static str,
-    /// Keys whose values are text.
+    /// Keys with string values.
     pub(super) texts: &'static [&'static str],
-    /// Keys whose values are numbers or truth values.
+    /// Keys with numeric or boolean values.
     pub(super) others: &'static [&'static str],
-    /// Pairs of an older name and the name of today.
+    /// Pairs of legacy name and current name.
     pub(super) older: &'static [(&'static str, &'static str)],
 }
 
@@ -26,7 +26,7 @@ const LIST: &[&str] = &[
 const OBJECT: &[&str] = &["group", "version", "resource", "namespace", "name"];
 const SELETOR: &[(&str, &str)] = &[("seletor", "selector")];
 
-/// All kinds, in the order in which kperf looks for them.
+/// All request kinds, in the order in which kperf checks for them.
 pub(super) const KINDS: &[Kind] = &[
     Kind {
         key: "staleList",
@@ -103,7 +103,7 @@ pub(super) const KINDS: &[Kind] = &[
 ];
 
 impl Kind {
-    /// Every key it takes.
+    /// All accepted keys, including legacy names.
     pub(super) fn keys(&self) -> Vec<&'static str> {
         let older = self.older.iter().map(|(then, _)| then);
         self.texts

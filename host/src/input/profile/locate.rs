@@ -1,45 +1,45 @@
-//! Finds the places of keys in a YAML text, and names them for messages.
+//! Maps key paths to their positions in YAML source, and builds key paths for messages.
 //!
-//! This is a first reading of the text, which also refuses texts that are too large to parse. Aliases share the tree of their
-//! anchor, so that a text of nested aliases takes no more memory here than on disk.
+//! This first pass over the input also rejects documents that are too large to parse. Aliases share the tree of their
+//! anchor, so nested aliases take no more memory here than on disk.
 
 use std::{collections::HashMap, sync::Arc};
 
 use granit_parser::{ErrorKind, Event, Options, Parser, ScalarStyle, ScanError};
 
-/// Line and column, from 1.
+/// 1-based line and column.
 pub(super) type Position = (usize, usize);
 
-/// Most levels of lists and mappings within each other.
+/// Maximum nesting depth of lists and mappings.
 const MAX_DEPTH: usize = 100;
-/// Memory of a node beside its text, estimated.
+/// Estimated memory of a node, excluding its text.
 const NODE_BYTES: u64 = 100;
-/// Most memory that the aliases of a text may take once they are copied.
+/// Maximum memory of all aliases of a document once they are expanded.
 const MAX_COPIED_BYTES: u64 = 64 << 20;
 
-/// Why a text is not read.
+/// The reason why a document was rejected, and the position of the problem.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Refused {
     pub(super) at: Position,
     pub(super) why: String,
 }
 
-/// The places of all values of a text.
+/// The positions of all values of a document.
 #[derive(Debug, Default)]
 pub(super) struct Located {
-    /// None if the text is empty.
+    /// `None` if the document is empty.
     pub(super) root: Option<Arc<Node>>,
-    /// Keys that a mapping has more than once.
+    /// Keys that occur more than once in a mapping.
     pub(super) twice: Vec<Twice>,
 }
 
-/// A key that stands twice in its mapping. [`Node::find`] finds the second one.
+/// A key that occurs twice in a mapping. [`Node::find`] returns the second occurrence.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct Twice {
     pub(super) at: Position,
     pub(super) path: String,
     pub(super) first_line: usize,
-    /// True if both are mappings.
+    /// Whether both values are mappings.
     pub(super) are_maps: bool,
 }
 
@@ -51,17 +51,17 @@ pub(super) struct Node {
 
 #[derive(Debug)]
 enum Content {
-    /// The text, if it was written without quotes.
+    /// The source text, if the scalar is unquoted.
     Scalar(Option<String>),
     List(Vec<Arc<Node>>),
     Map(Vec<(String, Position, Arc<Node>)>),
 }
 
-/// A list or mapping whose end has not been read.
+/// A list or mapping whose end has not been read yet.
 struct Open {
     anchor: usize,
     node: Node,
-    /// Its memory, with a copy for each alias.
+    /// Estimated memory, with all aliases expanded.
     bytes: u64,
     /// In a map, the key whose value comes next.
     key: Option<(String, Position)>,
@@ -69,7 +69,7 @@ struct Open {
     known: HashMap<String, usize>,
 }
 
-/// Reads a text of one document. A text that is not refused can be parsed within bounded time and memory.
+/// Scans a single YAML document. An accepted document can be parsed in bounded time and memory.
 pub(super) fn locate(text: &str) -> Result<Located, Refused> {
     let mut options = Options::default();
     options.flow_nesting_limit = MAX_DEPTH;
@@ -158,7 +158,7 @@ pub(super) fn locate(text: &str) -> Result<Located, Refused> {
     Ok(Located { root, twice })
 }
 
-/// Finds out if a node stands under a key that its mapping has already.
+/// Checks whether the key of `node` already exists in the enclosing mapping.
 fn given_before(open: &[Open], node: &Node) -> Option<Twice> {
     let parent = open.last()?;
     // A list or map as a key has no name.
@@ -280,7 +280,7 @@ impl Node {
         matches!(self.content, Content::List(_))
     }
 
-    /// A scalar as written; none if it stands in quotes.
+    /// The source text of an unquoted scalar.
     pub(super) fn plain_text(&self) -> Option<&str> {
         match &self.content {
             Content::Scalar(text) => text.as_deref(),
@@ -310,12 +310,12 @@ pub(super) fn item(path: &str, index: usize) -> String {
     format!("{path}[{index}]")
 }
 
-/// The path of the list or map that contains this one.
+/// The path of the enclosing list or map.
 pub(super) fn parent(path: &str) -> Option<&str> {
     if path.is_empty() {
         return None;
     }
-    // A quoted key may have dots and brackets, so read the path from its start.
+    // A quoted key may contain dots and brackets, so parse the path from its start.
     let mut rest = path;
     let mut end = 0;
     while !rest.is_empty() {

@@ -1,4 +1,4 @@
-//! Makes a profile of a document. Unknown keys and wrong types are errors, and all of them are reported.
+//! Builds a profile from a YAML document. Unknown keys and wrong types are errors, and all errors are reported.
 
 use std::{path::Path, time::Duration};
 
@@ -244,7 +244,7 @@ impl Reader<'_> {
             ([kind], None) => self.kind_entry(path, map, kind)?,
             ([], Some(plugin)) => self.plugin_entry(path, map, plugin)?,
             ([], None) => {
-                // A misspelt kind is reported as that, once.
+                // A misspelt kind was already reported as an unknown key.
                 if all_known || self.lenient {
                     self.problem(
                         path,
@@ -331,8 +331,8 @@ impl Reader<'_> {
         })
     }
 
-    /// A name with a `/` is a path. So is one that ends in `.wasm`, unless there is no such file but a bundled plugin of that
-    /// name. Any other name is that of a bundled plugin.
+    /// A name that contains `/` is a path. A name that ends in `.wasm` is a path too, unless the file does not exist
+    /// and a built-in plugin has that name. Any other name refers to a built-in plugin.
     fn plugin_ref(&self, name: &str) -> PluginRef {
         if plugins::is_reference(name) {
             return PluginRef::Reference(name.to_owned());
@@ -360,7 +360,7 @@ impl Reader<'_> {
         let mut config = Map::new();
         let mut renamed = Vec::new();
         for &key in &known {
-            // Null is unset, as in kperf.
+            // Null means unset, as in kperf.
             let Some(value) = given(fields, key) else {
                 continue;
             };

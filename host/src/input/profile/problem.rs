@@ -1,4 +1,4 @@
-//! Problems of a profile, with their places.
+//! Errors and warnings in a profile, with their locations.
 
 use std::{
     fmt,
@@ -7,23 +7,23 @@ use std::{
 
 use kperf_text::file::FileError;
 
-/// An error, or a warning.
+/// An error or a warning.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// None for a problem with flags.
+    /// `None` for a problem with flags.
     pub file: Option<PathBuf>,
-    /// Line and column, from 1.
+    /// 1-based line and column.
     pub position: Option<(usize, usize)>,
-    /// The key: `specs[0].requests[2].staleList.resource`; empty = the whole file.
+    /// The key path, such as `specs[0].requests[2].staleList.resource`. Empty for the whole file.
     pub path: String,
-    /// The problem, and what to do about it.
+    /// Describes the problem and how to fix it.
     pub message: String,
 }
 
-/// An error of a plugin about one key of its configuration.
+/// A plugin's error about one key of its configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyError {
-    /// JSON pointer (RFC 6901) to the key; empty = the whole configuration.
+    /// JSON pointer (RFC 6901) to the key. Empty for the whole configuration.
     pub pointer: String,
     pub message: String,
 }
@@ -47,7 +47,7 @@ impl Problem {
         }
     }
 
-    /// For example `profile.yaml:12:9: specs[0].requests[2]`.
+    /// Formats the location for messages, such as `profile.yaml:12:9: specs[0].requests[2]`.
     pub fn place(&self) -> String {
         let mut parts = Vec::new();
         match (&self.file, self.position) {
@@ -74,11 +74,11 @@ impl fmt::Display for Problem {
     }
 }
 
-/// All errors of a profile, in the order of the file. `Display` writes one a line.
+/// All errors of a profile, in file order. `Display` writes one error per line.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{}", problems.iter().map(ToString::to_string).collect::<Vec<_>>().join("\n"))]
 pub struct ProfileError {
-    /// At least one.
+    /// Never empty.
     pub problems: Vec<Problem>,
 }
 

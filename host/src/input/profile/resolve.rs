@@ -1,7 +1,8 @@
-//! Flags and kperf's defaults on top of a profile.
+//! Applies flags and kperf's defaults to a profile.
 //!
-//! As kperf's runner does it: defaults fill only the first spec, later ones have to say everything;
-//! connections, content type and HTTP version are those of the first spec; flags only go with one spec.
+//! The rules are those of kperf's runner. Defaults apply only to the first spec, so later specs must be complete.
+//! Connections, content type and HTTP version come from the first spec. Flags are only allowed if there is a single
+//! spec.
 
 use std::{ops::RangeInclusive, time::Duration};
 
@@ -12,34 +13,35 @@ use super::{
     problem::{Problem, ProfileError},
 };
 
-/// Requests if neither total nor duration is given.
+/// Number of requests if neither `total` nor `duration` is set.
 const DEFAULT_TOTAL: i64 = 1000;
 
-/// Most connections of a run: each takes memory before the first byte is sent, and there are no more ports than that.
+/// Maximum number of connections per run. Each connection takes memory before the first byte is sent, and no more ports
+/// are available.
 pub const MAX_CONNS: u32 = 100_000;
-/// Most clients of a spec.
+/// Maximum number of clients per spec.
 pub const MAX_CLIENTS: u32 = 1_000_000;
 
-/// Rates of an open loop, in requests per second. Below this range the time between two requests exceeds 30 years. Above it,
-/// the count of scheduled requests reaches its limit within about an hour.
+/// Valid open-loop rates, in requests per second. Below this range, the time between two requests exceeds 30 years.
+/// Above it, the counter of scheduled requests reaches its limit within about an hour.
 const RATES: RangeInclusive<f64> = 1e-9..=1e15;
-/// Longest duration of a spec, as for flags. Clocks can add it without overflow.
+/// Maximum duration of a spec, the same as for flags. Adding it to an instant cannot overflow.
 const MAX_DURATION: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// A profile with nothing left open.
+/// A profile with all flags and defaults applied.
 #[derive(Clone, Debug)]
 pub struct Resolved {
-    /// For all phases.
+    /// Number of connections, shared by all phases.
     pub conns: u32,
     pub content_type: ContentType,
     pub disable_http2: bool,
-    /// One for each spec of the profile, run one after another.
+    /// One phase per spec. The phases run sequentially.
     pub phases: Vec<PhasePlan>,
     pub warnings: Vec<Problem>,
 }
 
 impl Resolved {
-    /// Sets what a profile says of the connections.
+    /// Applies the profile's connection settings to `config`.
     pub fn configure(&self, config: &mut EngineConfig) {
         config.conns = self.conns;
         config.accept = self.content_type.accept();
@@ -52,8 +54,8 @@ impl Resolved {
 }
 
 impl Profile {
-    /// Applies flags and defaults, then checks kperf's rules about specs. An error names all broken rules, in kperf's words,
-    /// with their lines.
+    /// Applies flags and defaults, then validates the specs by kperf's rules. The error lists every violation with its
+    /// line, in kperf's wording.
     pub fn resolve(&self) -> Result<Resolved, ProfileError> {
         if self.specs.len() > 1 && self.flags != Spec::default() {
             let why = "CLI flag overrides are not allowed when config has multiple specs";
@@ -104,13 +106,13 @@ impl Profile {
 
 struct Rules<'a> {
     profile: &'a Profile,
-    /// True for the first spec, which alone has defaults.
+    /// Whether the current spec is the first. Only the first spec gets defaults.
     is_first: bool,
     problems: Vec<Problem>,
     warnings: Vec<Problem>,
 }
 
-/// The checks come in kperf's order.
+/// The checks run in the same order as in kperf.
 impl Rules<'_> {
     fn conns(&mut self, spec: &Spec) -> u32 {
         let flag = self.profile.flags.conns;
@@ -159,7 +161,7 @@ impl Rules<'_> {
         }
     }
 
-    /// kperf opens its connections with the rate of the first spec as the limit of each.
+    /// Warns if kperf would send less: kperf limits each connection to the rate of the first spec.
     fn compare_with_kperf(&mut self, spec: &Spec, conns: u32) {
         let rate = |spec: &Spec| spec.rate.unwrap_or(0.0);
         let first = self.profile.specs.first().map_or(0.0, rate);
@@ -175,7 +177,7 @@ impl Rules<'_> {
         }
     }
 
-    /// How many requests, or for how long.
+    /// Resolves the total number of requests and the duration.
     fn amount(&mut self, spec: &Spec) -> (Option<u64>, Option<Duration>) {
         let flags = &self.profile.flags;
         let by_flag = flags.total.is_some();
@@ -184,7 +186,7 @@ impl Rules<'_> {
         if self.is_first && !by_flag && total == 0 && written.is_zero() {
             total = DEFAULT_TOTAL;
         }
-        // A negative one is none.
+        // A negative duration counts as unset.
         let mut duration = Duration::try_from(written).unwrap_or_default();
         if total <= 0 && duration.is_zero() {
             let key = if by_flag || spec.total.is_some() || spec.duration.is_none() {
@@ -211,8 +213,8 @@ impl Rules<'_> {
         )
     }
 
-    /// Connections or clients, by a flag or as written. As in kperf, a zero in the first spec means one, but a zero that a flag
-    /// says is an error.
+    /// Resolves the number of connections or clients from a flag or the spec. As in kperf, zero in the first spec means
+    /// one, but zero in a flag is an error.
     fn count(
         &mut self,
         spec: &Spec,
@@ -241,7 +243,7 @@ impl Rules<'_> {
         self.problems.push(problem);
     }
 
-    /// At the key of the spec, or at the flag of the same name.
+    /// Creates a problem at the key of the spec, or at the flag of the same name.
     fn problem(&self, spec: &Spec, key: &str, by_flag: bool, message: String) -> Problem {
         if by_flag {
             return Problem::of_flags(&format!("--{key}"), message);

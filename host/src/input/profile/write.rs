@@ -1,4 +1,4 @@
-//! Writes a profile in its normal form: with the newer names of keys, and with all defaults.
+//! Writes a profile in normal form: with current key names and all defaults.
 
 use kperf_load::plan::PhasePlan;
 use serde_yaml::{Mapping, Value as Yaml};
@@ -6,8 +6,8 @@ use serde_yaml::{Mapping, Value as Yaml};
 use super::{Entry, Profile, Resolved, Spec};
 
 impl Profile {
-    /// YAML that resolves to `resolved`. kperf reads it, too, unless there are `plugin` entries. Plugin paths stay as written,
-    /// relative to the folder of the profile.
+    /// Writes YAML that resolves to `resolved`. kperf can read the result too, unless it has `plugin` entries. Plugin
+    /// paths stay as written, relative to the directory of the profile.
     pub fn to_yaml(&self, resolved: &Resolved) -> Result<String, serde_yaml::Error> {
         let mut top = Mapping::new();
         top.insert("version".into(), 1.into());
@@ -50,7 +50,7 @@ fn write_spec(
         map.insert("total".into(), total.into());
     }
     if let Some(duration) = plan.duration {
-        // kperf counts whole seconds; a part of one is not dropped to none.
+        // kperf counts whole seconds. Round up, so that a fraction of a second does not become zero.
         let seconds = duration.as_secs() + u64::from(duration.subsec_nanos() > 0);
         map.insert("duration".into(), seconds.into());
     }

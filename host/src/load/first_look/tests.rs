@@ -55,7 +55,7 @@ fn only_what_nobody_has_is_missing() {
     assert_eq!(missing("POST", maps), None);
     let why = missing("POST", "/api/v1/namespaces/typo/configmaps").unwrap();
     assert!(why.contains("there is no Namespace `typo`"), "{why}");
-    // Also of a version that the server does not prefer.
+    // Suggestions also work for a version that is not the preferred one.
     for version in ["v1", "v2"] {
         let why = missing("GET", &format!("/apis/example.io/{version}/widget")).unwrap();
         assert!(why.contains("did you mean `widgets`?"), "{why}");

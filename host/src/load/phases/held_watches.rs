@@ -18,12 +18,12 @@ use tracing::subscriber::NoSubscriber;
 
 use super::PhaseSpec;
 
-/// Limits of the prediction. Watches beyond them are reported by the self-check after the run.
+/// Limits of the prediction. If watches exhaust the streams only later, the self-check reports it after the run.
 const MAX_REQUESTS: u64 = 100_000;
 const MAX_TIME: Duration = Duration::from_secs(2);
 const BATCH_SIZE: u32 = 256;
 
-/// A warning if a request of the phase will be due while held watches occupy all streams.
+/// Returns a warning if a request of the phase will be scheduled while held watches occupy all streams.
 pub(super) fn warning(spec: &PhaseSpec, conns: u32, max_streams: u32) -> Option<String> {
     let streams = u64::from(conns) * u64::from(max_streams);
     // A client uses one stream at most.
@@ -44,7 +44,8 @@ pub(super) fn warning(spec: &PhaseSpec, conns: u32, max_streams: u32) -> Option<
     })
 }
 
-/// The generators of a phase; none if they hold no watches. They get no files, because reading a log twice is too expensive.
+/// Opens the generators of a phase. `None` if they hold no watches. They get no files, because reading a log twice is
+/// too expensive.
 fn open(spec: &PhaseSpec) -> Option<Mix> {
     let mut instances = SharedInstances::default();
     let sources = spec.entries.iter().map(|entry| {

@@ -1,4 +1,5 @@
-//! The number of threads that send, and a check that the system has enough memory maps for the plugins in them.
+//! Chooses the number of sending threads, and checks that the system allows enough memory maps for their plugin
+//! instances.
 
 use std::{fs, num::NonZero};
 
@@ -9,7 +10,7 @@ use kperf_runtime::Plugin;
 use super::PhaseSpec;
 use crate::process::exit::{Exit, Failed};
 
-/// The number of threads that send, and the reason for it.
+/// Returns the number of sending threads, and the reason for that number.
 #[must_use]
 pub fn shards(
     asked: Option<u32>,
@@ -17,7 +18,7 @@ pub fn shards(
     specs: &[PhaseSpec],
     in_process_server: bool,
 ) -> (u32, String) {
-    /// Use another shard for each of so many requests a second. A cautious guess, not a measured limit.
+    /// The request rate per shard, in req/s. A conservative guess, not a measured limit.
     const RATE_PER_SHARD: f64 = 10_000.0;
     let conns = conns.max(1);
     let mut entries = specs.iter().flat_map(|spec| &spec.entries);
@@ -62,19 +63,19 @@ pub fn shards(
     (shards, reason)
 }
 
-/// False if each thread would send all requests of the plugin: it has times of its own, and its schema does not say that they
-/// are shared out.
+/// Returns false if every thread would send all requests of the plugin. That is the case if the plugin has its own
+/// schedule and its schema does not declare that it splits the schedule across shards.
 #[must_use]
 pub fn shares_times(plugin: &Plugin) -> bool {
     !plugin.inspection().arrivals || plugin.info().config_schema["x-shares-schedule"] == true
 }
 
-/// Memory maps of an instance of a plugin: its memory, guard pages, and the initial data.
+/// Memory maps per plugin instance: its memory, guard pages and initial data.
 const MAPS_OF_INSTANCE: u64 = 4;
-/// For the rest of the process.
+/// Memory maps reserved for the rest of the process.
 const OTHER_MAPS: u64 = 2_000;
 
-/// Refuses loads that need more memory maps for instances of plugins than Linux allows a process.
+/// Rejects a load whose plugin instances need more memory maps than Linux allows per process.
 pub fn check_instances(specs: &[PhaseSpec], shards: u32) -> Result<(), Failed> {
     let limit = fs::read_to_string("/proc/sys/vm/max_map_count");
     let limit = limit.ok().and_then(|text| text.trim().parse().ok());

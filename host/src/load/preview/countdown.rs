@@ -21,7 +21,7 @@ use crate::{
 
 const SECONDS: u32 = 5;
 
-/// True if a user is watching, and has neither named the target nor passed `--yes`.
+/// Returns whether standard error is a terminal, and the user has neither named the target nor passed `--yes`.
 pub fn is_required(choice: &TargetChoice) -> bool {
     matches!(choice, TargetChoice::Cluster(cluster) if cluster.is_implicit && !cluster.assume_yes)
         && terminal::is_stderr_terminal()

@@ -1,4 +1,4 @@
-//! The plan of a load as text: requests, rate, duration and writes.
+//! Formats the plan of a load: requests, rate, duration and writes.
 
 use std::time::Duration;
 
@@ -10,10 +10,10 @@ use crate::load::phases::PhaseSpec;
 
 const MAX_PHASES: usize = 20;
 const MAX_ENTRIES: usize = 20;
-/// Kinds of requests in one line.
+/// Maximum number of request kinds per line.
 const MAX_REQUEST_KINDS: usize = 12;
 
-/// The lines of all phases. `samples` has one element for each entry of each phase.
+/// Formats all phases. `samples` has one element for each entry of each phase.
 pub(super) fn lines(specs: &[PhaseSpec], samples: &[Vec<Sample>]) -> Vec<String> {
     let phases = specs.iter().zip(samples).take(MAX_PHASES);
     let mut lines: Vec<String> = phases
@@ -91,7 +91,7 @@ fn of_plan(spec: &PhaseSpec) -> [String; 3] {
     }
 }
 
-/// The same for a generator with its own schedule.
+/// Requests, rate and duration of a phase whose generator has its own schedule.
 fn of_generator(spec: &PhaseSpec, sample: &Sample) -> [String; 3] {
     let length = sample.last_arrival.unwrap_or_default();
     let mut rate = "scheduled by the generator".to_owned();

@@ -1,5 +1,5 @@
-//! Learns what a generator would send by taking requests from a separate instance. Nothing is sent, and the instances of
-//! the real run are not affected.
+//! Samples the requests of a generator from a separate instance. Nothing is sent, and the instances of the real run are
+//! not affected.
 
 use std::{
     sync::Arc,
@@ -19,12 +19,12 @@ use crate::load::{
     source::{self, Entry, PhaseContext},
 };
 
-/// Requests that are examined of a generator that writes or has its own schedule.
+/// Maximum number of requests to examine for a generator that writes or has its own schedule.
 const MAX_REQUESTS: u64 = 100_000;
-/// The same where only the kinds of requests matter, as for a generator that only reads.
+/// Maximum number of requests to examine if only the request kinds matter, as for a read-only generator.
 const MAX_REQUESTS_FOR_KINDS: u64 = 1024;
 const BATCH: u64 = 256;
-/// For all generators together. Each generator yields at least one batch.
+/// Time limit for all generators together. Each generator yields at least one batch.
 const TIMEOUT: Duration = Duration::from_secs(5);
 /// A short load is repeated with other seeds, because a random generator addresses other objects in each run.
 const MAX_ROUNDS: u64 = 256;
@@ -49,7 +49,7 @@ pub(super) struct Sample {
     pub(super) requests: u64,
     /// True if the first round reached the end of the phase or of the generator.
     pub(super) is_complete: bool,
-    /// When the last of these requests is due, if the generator has its own schedule.
+    /// The scheduled time of the last of these requests, if the generator has its own schedule.
     pub(super) last_arrival: Option<Duration>,
     is_reactive: bool,
 }
@@ -129,7 +129,8 @@ impl Sampler<'_> {
         sample
     }
 
-    /// Adds further rounds to a complete one. Returns the number of requests in all rounds if the rounds differ.
+    /// Adds further rounds after a complete first round. Returns the number of requests in all rounds if the rounds
+    /// differ.
     fn repeat(&self, sample: &mut Sample) -> Option<u64> {
         if self.coverage == Coverage::Plan || !sample.intents.may_affect_existing() {
             return None;
@@ -184,7 +185,7 @@ impl Sampler<'_> {
         }
     }
 
-    /// The number of the next arrivals that are due within the phase, up to `limit`.
+    /// Counts the next arrivals that are scheduled within the phase, up to `limit`.
     fn arrivals(
         &self,
         source: &mut dyn Source,
@@ -282,8 +283,8 @@ fn take(
     Ok(taken)
 }
 
-/// Simulates an empty, successful response to each request, so that a generator goes on to its later requests, such as
-/// the deletion of what it created. Watches stay open.
+/// Simulates an empty, successful response to each request, so that a generator proceeds to its later requests, such as
+/// deleting the objects that it created. Watches stay open.
 fn successes(source: &dyn Source, batch: &Batch) -> Outcomes {
     let mut outcomes = Outcomes::default();
     for row in batch.rows() {

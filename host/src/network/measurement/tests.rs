@@ -11,7 +11,7 @@ fn measurement(text: &str) -> Measurement {
     Measurement::parse(text, "m.yaml").unwrap()
 }
 
-/// One for a test, as compiling a component takes a while.
+/// Takes `plugins` so that a test can reuse them, because compiling a component is slow.
 fn refused(plugins: &mut Plugins, text: &str) -> String {
     match measurement(text).prepare(plugins) {
         Ok(_) => panic!("taken: {text}"),

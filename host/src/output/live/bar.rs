@@ -1,21 +1,21 @@
-//! Bars on a terminal. What they say may come from others, so it is made safe as all text for a terminal is.
+//! Terminal progress bars. Their text may come from untrusted sources, so it is sanitised like all terminal output.
 
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use kperf_text::line;
 
 use crate::terminal;
 
-/// A bar on standard error; there until [`Bar::end`].
+/// A progress bar on standard error, shown until [`Bar::finish`].
 #[derive(Clone, Debug)]
 pub struct Bar(ProgressBar);
 
 impl Bar {
-    /// `template` says in indicatif's words how it is drawn.
+    /// `template` is an indicatif template.
     pub fn new(template: &str) -> Self {
         Self::styled(ProgressBar::no_length(), template)
     }
 
-    /// Below the other bars.
+    /// Adds a bar below the other bars of `group`.
     pub fn among(all: &MultiProgress, template: &str) -> Self {
         Self::styled(all.add(ProgressBar::no_length()), template)
     }
@@ -45,12 +45,12 @@ impl Bar {
         self.0.set_length(total);
     }
 
-    /// Turns the `{spinner}` of the template.
+    /// Advances the `{spinner}` of the template.
     pub fn tick(&self) {
         self.0.tick();
     }
 
-    /// Prints a message above it, as [`terminal::say`] does without a bar.
+    /// Prints a message above the bar, in the format of [`terminal::print_message`].
     pub fn say(&self, text: &str) {
         self.0.println(terminal::message(text));
     }

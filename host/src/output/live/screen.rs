@@ -1,4 +1,4 @@
-//! The picture of a load that fills the terminal: `run --live`.
+//! The full-screen dashboard of `run --live`.
 
 use std::collections::BTreeMap;
 
@@ -20,24 +20,24 @@ use ratatui::{
 use super::Second;
 use crate::terminal::full_screen::{FullScreen, last_said};
 
-/// Seconds that the curves show.
+/// Number of intervals (seconds) that the charts show.
 const SHOWN: usize = 120;
-/// Lines below the curves, with their frame.
+/// Height of the panels below the charts, including their borders.
 const BELOW: u16 = 8;
 
 #[derive(Debug, Default)]
 pub(super) struct Watched {
     phase: String,
-    /// How much there is to do, in words.
+    /// The length of the phase as text, such as `of 60 s`.
     whole: String,
-    /// Points of three curves, by the end of each interval: requests a second, and quantiles of the response time.
+    /// Chart points at the end of each interval: request rate, and p50 and p99 of the response time.
     rates: Vec<(f64, f64)>,
     halves: Vec<(f64, f64)>,
     most: Vec<(f64, f64)>,
     now: String,
     sent: u64,
     errors: BTreeMap<String, u64>,
-    /// What happened, and when.
+    /// Notable events, with their times.
     noted: Vec<String>,
     is_paused: bool,
     servers: Mutex<BTreeMap<String, String>>,
@@ -107,7 +107,7 @@ impl Watched {
         self.servers.lock().insert(line(instance), line(text));
     }
 
-    /// Draws all of it; `said` are the last messages.
+    /// Draws the dashboard. `recent_messages` are the most recently printed messages.
     pub(super) fn draw(&self, frame: &mut Frame<'_>, said: &[String]) {
         let rows = [
             Constraint::Length(1),
@@ -166,7 +166,7 @@ struct Curve<'a> {
     colour: Color,
 }
 
-/// Over the last minutes, from 0 to the highest value.
+/// Draws a chart of the last minutes, with a y axis from 0 to the highest value.
 fn draw_curves(
     frame: &mut Frame<'_>,
     area: Rect,
@@ -194,7 +194,7 @@ fn draw_curves(
         show(highest / 2.0),
         show(highest),
     ]);
-    // A legend within the chart would cover the newest values, or not fit.
+    // A legend inside the chart would cover the newest values or would not fit, so it goes into the title.
     let names = curves
         .iter()
         .map(|curve| Span::styled(format!("── {} ", curve.name), curve.colour));
@@ -209,7 +209,7 @@ fn draw_curves(
     frame.render_widget(chart, area);
 }
 
-/// A phase that fills the terminal until it is dropped.
+/// Shows a phase in full-screen mode until it is dropped.
 #[derive(Debug)]
 pub(super) struct Screen {
     terminal: FullScreen,
@@ -217,7 +217,7 @@ pub(super) struct Screen {
 }
 
 impl Screen {
-    /// None if there is no terminal to fill.
+    /// Returns `None` if the terminal cannot enter full-screen mode.
     pub(super) fn open(plan: &PhasePlan) -> Option<Self> {
         let mut screen = Self {
             terminal: FullScreen::open().ok()?,

@@ -1,4 +1,4 @@
-//! Progress of work that is counted in objects: a bar on a terminal, else a line every few seconds.
+//! Progress of work that is counted in objects: a spinner on a terminal, or else one line every few seconds.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 
 use super::{Bar, Live, say};
 
-/// Between two lines where there is no bar.
+/// Minimum time between two lines if there is no progress bar.
 const PAUSE: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
@@ -22,7 +22,7 @@ struct LastLine {
 }
 
 impl Live {
-    /// For work outside of phases.
+    /// Creates a progress indicator for work outside of phases.
     pub fn steps(&self) -> Steps {
         Steps {
             bar: self.on_terminal.then(|| Bar::new("{spinner} {msg}")),
@@ -32,7 +32,7 @@ impl Live {
 }
 
 impl Steps {
-    /// Without a bar, texts that come sooner than [`PAUSE`] after the last line are left out.
+    /// Sets the status text. Without a progress bar, updates within [`MIN_LINE_INTERVAL`] of the last line are skipped.
     pub fn now(&self, text: String) {
         if let Some(bar) = &self.bar {
             bar.set_text(&text);
@@ -48,12 +48,12 @@ impl Steps {
         }
     }
 
-    /// `WHAT: 12 of 200`.
+    /// Sets the status to `LABEL: 12 of 200`.
     pub fn count(&self, what: &str, done: u64, total: u64) {
         self.now(format!("{what}: {done} of {total}"));
     }
 
-    /// A line that stays.
+    /// Prints a permanent line.
     pub fn say(&self, text: &str) {
         match &self.bar {
             Some(bar) => bar.say(text),

@@ -1,9 +1,9 @@
-//! What an exporter may write, whatever it asks for: so many bytes, and in a folder no files but those of results.
+//! Limits on an exporter's writes: a byte quota, and rules for file names in a directory.
 //!
-//! A folder is seldom empty, and a name is enough to do harm: shells read `.bashrc`, `make` reads `Makefile`. So files that
-//! a stranger's exporter names itself have endings of data and the id of the run in their names: they take no other's place,
-//! and no program looks for them. An output that was refused something has failed, also when its exporter keeps that to
-//! itself.
+//! A directory is rarely empty, and a file name alone can do harm: shells read `.bashrc`, and `make` reads `Makefile`.
+//! File names chosen by an untrusted exporter must therefore have a data extension, and the run ID is added to them.
+//! Such files cannot replace other files, and no program reads them automatically. An output with a denied operation
+//! counts as failed, even if its exporter ignores the error.
 
 use std::{
     path::{Path, PathBuf},
@@ -15,14 +15,14 @@ use std::{
 
 use kperf_runtime::{Failure, failure};
 
-/// Most GiB of one output, all its files together. A report has to fit into the memory of its exporter, 256 MiB unless
-/// asked otherwise, and its text is a small multiple of that.
+/// Maximum total size of one output's files, in GiB. A report must fit into the memory of its exporter (256 MiB by
+/// default), and its text form is a small multiple of that size.
 const MOST_GIB: u64 = 4;
-/// File systems take 255, and the id of the run is added.
+/// File systems allow 255 bytes, and the run ID needs some of them.
 const NAME_BYTES: usize = 200;
-/// Files that an exporter may make in a folder.
+/// Maximum number of files that an exporter may create in a directory.
 const MOST_FILES: u64 = 1000;
-/// Endings of files that no program takes orders from.
+/// Extensions of data files, which no program executes.
 const ENDINGS: [&str; 14] = [
     "csv", "gz", "hgrm", "html", "json", "jsonl", "log", "md", "parquet", "prom", "svg", "tsv",
     "txt", "xml",
@@ -33,7 +33,7 @@ pub(super) struct Allowance {
     left_bytes: AtomicU64,
     left_files: AtomicU64,
     refused: OnceLock<String>,
-    /// The id of the run, for files of a stranger's exporter.
+    /// The run ID to add to file names. Only set for an untrusted exporter.
     run: Option<String>,
 }
 
@@ -49,7 +49,7 @@ impl Default for Allowance {
 }
 
 impl Allowance {
-    /// What a stranger's exporter may write in a run.
+    /// The policy for an untrusted exporter.
     pub(super) fn of_stranger(run_id: &str) -> Self {
         Self {
             run: Some(run_id.to_owned()),
@@ -66,7 +66,7 @@ impl Allowance {
         failure(code, message)
     }
 
-    /// Takes the bytes of a chunk off what may be written.
+    /// Deducts the size of `chunk` from the quota.
     pub(super) fn take(&self, chunk: &[u8]) -> Result<(), Failure> {
         let bytes = chunk.len() as u64;
         let take = |left: u64| left.checked_sub(bytes);
@@ -84,8 +84,8 @@ impl Allowance {
         }
     }
 
-    /// Where a file goes that an exporter wants in a folder. What could be reached through a link, or written into a pipe,
-    /// lies outside of the folder.
+    /// Validates a file name chosen by the exporter, and returns its path in `directory`. Links and pipes are rejected,
+    /// because they lead outside of the directory.
     pub(super) fn file(&self, folder: &Path, name: &str) -> Result<PathBuf, Failure> {
         let ending = Path::new(name)
             .extension()
@@ -128,7 +128,7 @@ impl Allowance {
     }
 }
 
-/// `a.json.gz` as `a-RUN.json.gz`.
+/// Turns `a.json.gz` into `a-RUN.json.gz`.
 fn with_run(name: &str, run: &str) -> String {
     match name.split_once('.') {
         Some((stem, endings)) => format!("{stem}-{run}.{endings}"),

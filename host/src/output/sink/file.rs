@@ -1,5 +1,5 @@
-//! Files of exporters. A regular file appears whole or not at all; a pipe or a device gets its data at the end, and is never
-//! replaced.
+//! Output files of exporters. A regular file is written atomically. A pipe or a device receives its data at the end,
+//! and is never replaced.
 
 use std::{
     fs::{self, OpenOptions},
@@ -19,7 +19,7 @@ use crate::process::new_file::{NewFile, make_parents};
 
 /// A file being written.
 pub(super) struct File {
-    /// As the user wrote it, for messages.
+    /// The path as the user wrote it, for messages.
     path: PathBuf,
     target: Target,
     allowance: Arc<Allowance>,
@@ -27,7 +27,7 @@ pub(super) struct File {
 
 enum Target {
     Regular(NewFile),
-    /// Pipes and devices: collected and written at the end.
+    /// A pipe or a device. The data is buffered and written at the end.
     Special {
         spool: SpooledTempFile,
         path: PathBuf,
@@ -35,8 +35,8 @@ enum Target {
 }
 
 impl File {
-    /// Makes the parent directories and a temporary file beside the target, so that a place that cannot be written
-    /// is known early.
+    /// Creates the parent directories and a temporary file next to the target, so that an unwritable destination is
+    /// reported early.
     pub(super) fn create(path: &Path, allowance: &Arc<Allowance>) -> Result<Self, Failure> {
         let target = Target::create(path).map_err(|error| cannot_write(path, &error))?;
         Ok(Self {

@@ -1,9 +1,11 @@
-//! Requests below one URL.
+//! Sends an exporter's HTTP requests to paths below one URL.
 //!
-//! Input: a delivery of a plugin: method, path, headers, body. Output: the answer, whatever its status. The path
-//! cannot climb out of the URL the user declared, redirects are not followed, credentials of the URL become a header
-//! and are never printed. A try and all tries together have deadlines; what may be sent again is, with growing and
-//! jittered pauses, only when the plugin allows it and only after failures that say nothing about the request.
+//! A plugin supplies the method, path, headers and body, and receives the response, whatever its status. The path
+//! cannot escape the URL that the user declared, and redirects are not followed. Credentials in the URL become a header
+//! and are never printed.
+//!
+//! Each attempt has a timeout, and so do all attempts together. Retries use exponential backoff with jitter. A request
+//! is only retried if the plugin allows it, and only after a failure that was not caused by the request itself.
 
 use std::{
     sync::OnceLock,
@@ -28,21 +30,22 @@ mod redactor;
 
 pub use destination::HttpDestination;
 
-/// Limit for the first connection: a run must not wait long for a server that gets its results at the end.
+/// Timeout of the initial connection check. A run must not wait long for a server that only receives results at the
+/// end.
 const REACHED_WITHIN: Duration = Duration::from_secs(3);
 
-/// Deadlines and retries.
+/// Timeouts and retries.
 #[derive(Clone, Debug)]
 pub struct HttpLimits {
-    /// For one try, connecting included.
+    /// Timeout of one attempt, including the connection setup.
     pub try_deadline: Duration,
-    /// For all tries and the pauses between them.
+    /// Timeout of all attempts, including the backoff between them.
     pub total_deadline: Duration,
-    /// Most tries of a delivery that may be repeated.
+    /// Maximum number of attempts for a retryable request.
     pub tries: u32,
-    /// Pause before the second try; doubles with each further one.
+    /// Backoff before the second attempt. It doubles with each further attempt.
     pub first_pause: Duration,
-    /// Bytes of an answer that are kept; the rest is not read.
+    /// Maximum number of response body bytes to keep. The rest is not read.
     pub reply_bytes: usize,
 }
 
@@ -62,10 +65,10 @@ impl Default for HttpLimits {
 pub(super) enum SendError {
     #[error("{0}")]
     Denied(String),
-    /// No try brought an answer.
+    /// No attempt received a response.
     #[error("{last} ({})", kperf_text::count(tries, "attempt"))]
     Unreachable {
-        /// Why the last try failed.
+        /// The error of the last attempt.
         last: String,
         tries: u32,
     },
@@ -80,11 +83,11 @@ impl SendError {
     }
 }
 
-/// How a try ended without an answer to hand on.
+/// An attempt that failed in a way that allows a retry.
 struct Missed {
     why: String,
     retry_after: Option<Duration>,
-    /// An answer that asks to try again.
+    /// The response, if its status calls for a retry.
     receipt: Option<Receipt>,
 }
 
@@ -98,7 +101,7 @@ impl Missed {
     }
 }
 
-/// Sends deliveries. TLS is set up with the first of them: most runs have none.
+/// Sends exporter requests. TLS is set up on first use, because most runs send none.
 #[derive(Debug)]
 pub(super) struct Client {
     limits: HttpLimits,
@@ -113,7 +116,7 @@ impl Client {
         }
     }
 
-    /// Connects, and sends nothing.
+    /// Connects without sending a request.
     pub(super) async fn reach(&self, to: &HttpDestination) -> Result<(), Failure> {
         let connected = match to.uri("") {
             Ok(uri) => timeout(REACHED_WITHIN, connect(uri, to.trust())).await,
@@ -180,7 +183,7 @@ impl Client {
         }
     }
 
-    /// Doubles with every try; between half of it and the whole, so that many hosts do not come back at once.
+    /// Exponential backoff with jitter (50 % to 100 %), so that many clients do not retry at the same time.
     fn pause(&self, tries: u32) -> Duration {
         let whole = self
             .limits
@@ -254,7 +257,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
         .map(Duration::from_secs)
 }
 
-/// Headers that belong to the connection or are ours to set.
+/// Headers that belong to the connection or that the host sets.
 const REFUSED_HEADERS: [HeaderName; 10] = [
     header::HOST,
     header::CONTENT_LENGTH,
@@ -268,7 +271,7 @@ const REFUSED_HEADERS: [HeaderName; 10] = [
     HeaderName::from_static("keep-alive"),
 ];
 
-/// The delivery as a request, checked.
+/// Validates a delivery and converts it to a request.
 fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Bytes>>, SendError> {
     let method = match delivery.method.as_str() {
         "GET" => Method::GET,

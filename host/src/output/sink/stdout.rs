@@ -12,10 +12,11 @@ use tempfile::SpooledTempFile;
 
 use super::{allowance::Allowance, file::cannot_write};
 
-/// Larger outputs wait in an unnamed file instead of memory.
+/// Larger outputs are buffered in an unnamed temporary file instead of memory.
 pub(super) const SPOOL_BYTES: usize = 4 << 20;
 
-/// Standard output: nothing is seen of it before `finish`, so that two outputs, or an output and a failure, never mix.
+/// Standard output. Nothing is written before `finish`, so that two outputs, or an output and an error, never
+/// interleave.
 pub(super) struct Stdout {
     spool: SpooledTempFile,
     allowance: Arc<Allowance>,
@@ -50,7 +51,7 @@ impl OpenFile for Stdout {
     }
 }
 
-/// Writes the collected output.
+/// Writes the buffered output.
 pub(super) fn pour(
     mut spool: SpooledTempFile,
     mut to: impl Write,
@@ -60,7 +61,7 @@ pub(super) fn pour(
     if is_terminal {
         return pour_text(spool, to);
     }
-    // Not io::copy: it would hand an unnamed file to sendfile, which terminals refuse.
+    // Not `io::copy`: it would pass an unnamed file to `sendfile`, which terminals reject.
     let mut buffer = vec![0; 64 << 10];
     loop {
         match spool.read(&mut buffer)? {
@@ -70,9 +71,9 @@ pub(super) fn pour(
     }
 }
 
-/// Replaces control characters, so that exporters cannot steer the terminal.
+/// Replaces control characters, so that exporters cannot send escape sequences to the terminal.
 fn pour_text(spool: SpooledTempFile, mut to: impl Write) -> io::Result<()> {
-    // By lines, so that no character is cut in two but in very long ones.
+    // Process whole lines, so that a character is only ever split in a very long line.
     const LINE_BYTES: u64 = 1 << 20;
     let mut spool = BufReader::new(spool);
     let mut line = Vec::new();

@@ -100,7 +100,7 @@ fn files_in_a_directory_appear_whole_with_it() {
         .map(|entry| entry.unwrap().file_name())
         .collect();
     assert_eq!(names, ["a.json"]);
-    // Once it is there, the separator is not needed any more.
+    // Once the directory exists, the trailing slash is optional.
     let again = Destination::parse(path.to_str().unwrap()).unwrap();
     assert_eq!(again, Destination::Directory(path));
 }

@@ -1,4 +1,4 @@
-//! A file on its way to a plugin that did not come with kperf-host.
+//! Scans a file for secrets while a third-party plugin reads it.
 
 use std::{
     collections::VecDeque,
@@ -7,20 +7,21 @@ use std::{
 
 use super::{plain::Plain, search::Search};
 
-/// Searched for secrets at once.
+/// Number of bytes that are scanned at a time.
 const BLOCK_BYTES: u64 = 256 << 10;
-/// Held back until the text behind it is searched, too. No token is longer, not even in base64 on many lines.
+/// Number of bytes that are withheld until the following text has been scanned too. No token is longer, not even in
+/// multi-line base64.
 const HELD_BYTES: usize = 64 << 10;
 
-/// Reads a file up to its first secret, and fails before the first byte of that.
+/// A reader that fails before it returns the first byte of a secret.
 pub(super) struct Guarded<R> {
     from: R,
-    /// The path that the plugin gave, for messages.
+    /// The path that the plugin requested, for messages.
     path: String,
     block: Vec<u8>,
-    /// Searched, and not handed out yet.
+    /// Bytes that have been scanned but not yet returned.
     held: VecDeque<u8>,
-    /// The last block, and before it the end of the block before, where a secret may begin.
+    /// The current block, preceded by the end of the previous block, where a secret may start.
     plain: Plain,
     is_over: bool,
 }
@@ -37,7 +38,8 @@ impl<R: Read> Guarded<R> {
         }
     }
 
-    /// Searches the next block. After a secret every further call fails as well: the secret is still in `plain`.
+    /// Scans the next block. Once a secret is found, every later call fails too, because the secret stays in
+    /// `normalised`.
     fn search_next(&mut self) -> Result<()> {
         self.block.clear();
         let mut next = self.from.by_ref().take(BLOCK_BYTES);

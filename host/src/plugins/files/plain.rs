@@ -1,9 +1,9 @@
-//! A text without the bytes that may stand within each of its words.
+//! Normalises text for secret scanning, by removing the bytes that may appear in the middle of a word.
 
 use memchr::memchr3;
 
-/// Text that comes in pieces. Left out are line breaks with the indentation behind them, backslashes, and zero bytes: what is
-/// wrapped, written in JSON or YAML, or in UTF-16 reads as if it were not.
+/// Text that is normalised incrementally. Line breaks with the following indentation, backslashes and NUL bytes are
+/// removed. Text that is wrapped, escaped for JSON or YAML, or encoded in UTF-16 then matches its plain form.
 #[derive(Default)]
 pub(super) struct Plain {
     bytes: Vec<u8>,
@@ -38,7 +38,8 @@ impl Plain {
         }
     }
 
-    /// Takes all before the next byte that is left out: in most files a whole line. Returns what comes after that byte.
+    /// Appends everything before the next byte to remove, which in most files is a whole line. Returns the text after
+    /// that byte.
     fn push_word<'a>(&mut self, text: &'a [u8]) -> (At, &'a [u8]) {
         let length = memchr3(b'\n', b'\\', 0, text).unwrap_or(text.len());
         let (word, rest) = text.split_at(length);
@@ -57,7 +58,7 @@ impl Plain {
         (at, rest)
     }
 
-    /// Forgets all but the last bytes.
+    /// Discards everything except the last `bytes` bytes.
     pub(super) fn keep_last(&mut self, bytes: usize) {
         let before = self.bytes.len().saturating_sub(bytes);
         self.bytes.drain(..before);

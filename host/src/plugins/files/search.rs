@@ -1,5 +1,5 @@
-//! Finds secrets in a text, whichever way they are written there: as they are, as JSON and YAML write them, in base64, and in
-//! base64 within base64, as in a Secret that holds a kubeconfig.
+//! Finds secrets in text in several encodings: literal, escaped for JSON or YAML, base64, and base64 within base64, as
+//! in a Secret that contains a kubeconfig.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -18,32 +18,32 @@ use secrecy::ExposeSecret as _;
 
 use super::plain::Plain;
 
-/// Of a long secret the end is looked for: tokens of one user begin alike.
+/// Only the end of a long secret is matched, because the tokens of one user have the same prefix.
 const END_BYTES: usize = 64;
-/// Shorter texts stand in many a file by chance.
+/// Shorter patterns would cause false positives in many files.
 const MIN_BYTES: usize = 6;
-/// So many patterns are looked for at gigabytes a second, and more than 64 at a tenth of that.
+/// A matcher with this many patterns scans gigabytes per second. With more than 64 patterns, it is ten times slower.
 const PATTERNS_AT_ONCE: usize = 48;
-/// How private keys and JSON Web Tokens are recognised, whoever they belong to.
+/// Markers that identify any private key or JSON Web Token, regardless of its owner.
 const OF_ANYBODY: [(&str, &str); 2] = [
     ("a private key", "PRIVATE KEY-----"),
     ("a token", "eyJhbGciOi"),
 ];
 
-/// Looks for the secrets that were known when it was made.
+/// Scans for the secrets that were registered when the scanner was created.
 pub(super) struct Search {
     known: Arc<Vec<Secret>>,
-    /// Patterns, and for each the name of its secret.
+    /// Each matcher, with the name of the secret for each of its patterns.
     parts: Vec<(AhoCorasick, Vec<String>)>,
 }
 
 static CURRENT: Mutex<Option<Arc<Search>>> = Mutex::new(None);
 
 impl Search {
-    /// The longest pattern: of three bytes base64 makes four, and of those twice.
+    /// Upper bound of the pattern length: base64 turns three bytes into four, and is applied twice.
     pub(super) const MAX_PATTERN_BYTES: usize = 2 * END_BYTES;
 
-    /// For all secrets that the run has used so far.
+    /// Returns a scanner for all secrets that the run has used so far.
     pub(super) fn current() -> io::Result<Arc<Self>> {
         let known = secrets::noted();
         let mut current = CURRENT.lock();
@@ -79,7 +79,7 @@ impl Search {
         Ok(Self { known, parts })
     }
 
-    /// The name of a secret that stands in the text.
+    /// Returns the name of a secret that occurs in the text.
     pub(super) fn find(&self, text: &Plain) -> Option<&str> {
         self.parts.iter().find_map(|(search, names)| {
             let found = search.find(text.bytes())?;
@@ -88,12 +88,12 @@ impl Search {
     }
 }
 
-/// How a secret stands in files.
+/// The forms in which a secret can appear in a file.
 fn patterns_of(secret: &str) -> BTreeSet<Vec<u8>> {
     let written = [
         secret.to_owned(),
         in_ascii(secret),
-        // Within single quotes of YAML.
+        // As escaped in a single-quoted YAML string.
         secret.replace('\'', "''"),
     ];
     let ends = written.iter().map(|text| {
@@ -110,8 +110,8 @@ fn patterns_of(secret: &str) -> BTreeSet<Vec<u8>> {
     patterns
 }
 
-/// The secret as [`Plain`] keeps it. That takes the `\t` of `DOMAIN\token` for a line break, so the pattern must lack a first
-/// letter n, r or t.
+/// Normalises a secret as [`NormalisedText`] does. Normalisation treats the `\t` in `DOMAIN\token` as a line break, so
+/// a leading n, r or t is removed from the pattern.
 fn plain(text: &[u8]) -> Vec<u8> {
     let mut plain = Plain::default();
     plain.push(b"\\");
@@ -119,7 +119,7 @@ fn plain(text: &[u8]) -> Vec<u8> {
     plain.bytes().to_vec()
 }
 
-/// As Go and Python write a text in JSON.
+/// Escapes text as the JSON encoders of Go and Python do.
 fn in_ascii(text: &str) -> String {
     let mut written = String::with_capacity(text.len());
     for c in text.chars() {
@@ -134,8 +134,9 @@ fn in_ascii(text: &str) -> String {
     written
 }
 
-/// What is the same in the base64 of every text that holds this one. Three bytes become four characters, so there are three
-/// ways, by the number of bytes before. Characters that also depend on neighbouring bytes are left out.
+/// The base64 fragments that appear in the encoding of any text that contains `text`. Three bytes become four
+/// characters, so there are three alignments, depending on the number of preceding bytes. Characters that also depend
+/// on neighbouring bytes are omitted.
 fn in_base64(text: &[u8]) -> BTreeSet<Vec<u8>> {
     let mut found = BTreeSet::new();
     for before in 0..3 {

@@ -79,13 +79,13 @@ fn a_stranger_reads_what_the_user_chose() {
     for config in [None, Some(Path::new("a.yaml"))] {
         let files = Files::new(None, config, true);
         assert_eq!(files.folder("a").unwrap(), Path::new("."));
-        // A load of a stranger's benchmark reads no more than that, whoever made its plugin.
+        // The load of an untrusted benchmark gets no wider access, even if its plugin is built in.
         let of_load = files.for_plugin(false).for_plugin(true);
         assert!(of_load.folder("a").is_err());
     }
 }
 
-/// Whatever else is on the machine, the answer is the same.
+/// The error is the same whether or not the outside file exists.
 #[test]
 fn a_strangers_load_names_plugins_below_the_folder() {
     let directory = tempfile::tempdir().unwrap();
@@ -119,7 +119,7 @@ fn a_strangers_load_names_plugins_below_the_folder() {
         assert_eq!(there, check(&format!("{folder}/none")));
     }
     assert!(stranger.check_name("stale_list").is_ok());
-    // A file of the working directory.
+    // A file in the working directory.
     let there = stranger.check_name("Cargo.toml").unwrap_err().message;
     let not = stranger.check_name("Cargo.none").unwrap_err().message;
     assert_eq!(there, not.replace("none", "toml"));
@@ -173,9 +173,9 @@ fn credentials_of_the_run_are_not_for_strangers() {
         assert_eq!(denied.code, "denied", "{name}");
         let says = format!("`{name}` holds credentials");
         assert!(denied.message.starts_with(&says), "{}", denied.message);
-        // A load of the benchmark gets no more.
+        // The benchmark's loads get no wider access.
         assert!(read_all(&stranger.for_plugin(true), name).is_err());
-        // The user wrote what a bundled one reads.
+        // A built-in plugin only reads the files that the user named.
         assert!(Files::new(Some(folder), None, true).read(name).is_ok());
     }
 }
@@ -190,7 +190,7 @@ fn what_is_no_ordinary_file_is_not_waited_for() {
     assert_eq!(code(&below, "pipe"), "invalid");
     if Path::new("/proc/kmsg").exists() {
         let proc = Files::new(Some(Path::new("/proc")), None, false);
-        // Empty, or refused to who may not open it.
+        // The file is empty, or the user lacks permission to open it.
         assert!(read(&proc, "kmsg").map_or(true, |text| text.is_empty()));
     }
 }

@@ -1,4 +1,4 @@
-//! The user's account at a registry, where `docker login` and `podman login` keep it.
+//! Reads the user's registry credentials from the files of `docker login` and `podman login`.
 
 use std::{env, fs, iter, path::PathBuf};
 
@@ -8,19 +8,20 @@ use kperf_cluster::target::secrets;
 use nix::unistd::getuid;
 use serde_json::Value;
 
-/// What messages call an account, and the files with accounts.
+/// How messages refer to registry credentials and their files.
 const SECRET: &str = "the account at a registry";
 
-/// An account at a registry.
+/// Credentials for a registry.
 pub(super) enum Account {
-    /// Name and password.
+    /// User name and password.
     Password(String, String),
     /// A refresh token.
     Token(String),
 }
 
 impl Account {
-    /// The header `Authorization`. A refresh token has none: it is exchanged for another one.
+    /// The value of the `Authorization` header. A refresh token has none, because it must be exchanged for an access
+    /// token.
     pub(super) fn basic(&self) -> Option<String> {
         match self {
             Self::Password(name, password) => Some(format!(
@@ -32,26 +33,27 @@ impl Account {
     }
 }
 
-/// An account, or why there is none.
+/// The result of a credentials lookup.
 #[derive(Default)]
 pub(super) struct Known {
-    /// Public plugins need no account.
+    /// Public plugins need no credentials.
     pub(super) account: Option<Account>,
-    /// Why an account that is kept cannot be read. The output of helper programs is left out: it may hold secrets.
+    /// The reason why stored credentials cannot be read. Omits the output of credential helpers, which may contain
+    /// secrets.
     pub(super) problem: Option<String>,
 }
 
-/// Looks for the most specific key: `quay.io/org/image`, then `quay.io/org`, then `quay.io`. Of equal keys, the one that
-/// [`files`] names first counts. Accounts in `REGISTRY_AUTH_FILE` go before all others.
+/// Finds the credentials with the most specific key: `quay.io/org/image`, then `quay.io/org`, then `quay.io`. For equal
+/// keys, the first of the [`auth_files`] wins. `REGISTRY_AUTH_FILE` takes precedence over all other files.
 /// <https://github.com/containers/image/blob/main/docs/containers-auth.json.5.md>
 pub(super) fn of(host: &str, repository: &str) -> Known {
     let read = |file: PathBuf| {
         secrets::note_file(SECRET, &file);
-        // A file that cannot be read has no accounts.
+        // An unreadable file is treated as empty.
         fs::read(file).unwrap_or_default()
     };
     let files: Vec<Vec<u8>> = files().map(read).collect();
-    // podman reads no other file than REGISTRY_AUTH_FILE, so longer keys in others must not win over it.
+    // podman reads only REGISTRY_AUTH_FILE if it is set, so more specific keys in other files must not override it.
     let named = usize::from(env::var_os("REGISTRY_AUTH_FILE").is_some());
     let (named, others) = files.split_at(named);
     let whole = format!("{host}/{repository}");
@@ -59,7 +61,7 @@ pub(super) fn of(host: &str, repository: &str) -> Known {
     let parts = ends.rev().filter_map(|end| whole.get(..end));
     let mut keys: Vec<&str> = iter::once(&*whole).chain(parts).collect();
     if ["docker.io", "index.docker.io"].contains(&host) {
-        // Docker keeps the account of its own registry under this name.
+        // Docker stores Docker Hub credentials under this key.
         keys.insert(keys.len() - 1, "https://index.docker.io/v1/");
     }
     let mut problem = None;
@@ -67,7 +69,7 @@ pub(super) fn of(host: &str, repository: &str) -> Known {
     for (files, key) in places.flat_map(|files| keys.iter().map(move |key| (files, *key))) {
         let is_registry = key == host || key.starts_with("https://");
         for text in files {
-            // Programs that keep accounts know whole registries only, so do not let them be asked for more.
+            // Credential helpers only know whole registries, so do not query them for a repository.
             if !is_registry && !has(text, key) {
                 continue;
             }
@@ -89,7 +91,7 @@ pub(super) fn of(host: &str, repository: &str) -> Known {
     }
 }
 
-/// The account of a key, or why it cannot be read.
+/// Reads the credentials for `key` from one auth file.
 fn in_file(text: &[u8], key: &str) -> Result<Option<Account>, String> {
     match docker_credential::get_credential_from_reader(text, key) {
         Ok(DockerCredential::UsernamePassword(name, password)) => {
@@ -103,21 +105,21 @@ fn in_file(text: &[u8], key: &str) -> Result<Option<Account>, String> {
         Err(Error::NoCredentialConfigured | Error::ConfigNotFound | Error::ConfigReadError) => {
             Ok(None)
         }
-        // Helper programs have no other way to say that there is no account.
+        // Credential helpers have no other way to report missing credentials.
         Err(Error::HelperFailure { stdout, .. }) if stdout.contains("not found") => Ok(None),
         Err(Error::HelperFailure { helper, .. }) => Err(format!("`{helper}` failed")),
         Err(error) => Err(error.to_string()),
     }
 }
 
-/// True if the file has an account with exactly this key.
+/// Returns whether the file has credentials with exactly this key.
 fn has(text: &[u8], key: &str) -> bool {
     let accounts: Value = serde_json::from_slice(text).unwrap_or_default();
     let account = accounts["auths"][key]["auth"].as_str();
     account.is_some_and(|account| !account.is_empty())
 }
 
-/// Where docker and podman may have accounts.
+/// The files in which docker and podman may store credentials.
 fn files() -> impl Iterator<Item = PathBuf> {
     let folder = |variable, below: &str| Some(PathBuf::from(env::var_os(variable)?).join(below));
     let docker = folder("DOCKER_CONFIG", "").or_else(|| folder("HOME", ".docker"));
@@ -126,7 +128,7 @@ fn files() -> impl Iterator<Item = PathBuf> {
         env::var_os("REGISTRY_AUTH_FILE").map(PathBuf::from),
         of_docker("config.json"),
         folder("XDG_RUNTIME_DIR", "containers/auth.json"),
-        // Where podman writes without that variable, as for root.
+        // podman's location if that variable is unset, as it is for root.
         Some(format!("/run/containers/{}/auth.json", getuid()).into()),
         folder("XDG_CONFIG_HOME", "containers/auth.json"),
         folder("HOME", ".config/containers/auth.json"),

@@ -1,5 +1,5 @@
-//! How a component lies in a registry: the layout that the CNCF gives WebAssembly, so that `wkg`, `oras` and others read
-//! and write the same. <https://tag-runtime.cncf.io/wgs/wasm/deliverables/wasm-oci-artifact/>
+//! The layout of a component in a registry. It follows the CNCF's Wasm OCI artifact layout, for compatibility with
+//! `wkg`, `oras` and other tools. <https://tag-runtime.cncf.io/wgs/wasm/deliverables/wasm-oci-artifact/>
 
 use anyhow::{Context as _, bail};
 use kperf_runtime::Plugin;
@@ -9,21 +9,20 @@ use serde_json::{Value, json};
 use super::digest;
 use crate::plugins::interfaces;
 
-/// Media type of a manifest.
 pub(super) const MANIFEST: &str = "application/vnd.oci.image.manifest.v1+json";
-/// Media types that can be read: a manifest, and a list of manifests for several kinds of machines.
+/// Supported media types: a manifest, and a multi-platform index.
 pub(super) const READ: &str =
     "application/vnd.oci.image.manifest.v1+json, application/vnd.oci.image.index.v1+json";
 const CONFIG: &str = "application/vnd.wasm.config.v0+json";
 const COMPONENT: &str = "application/wasm";
-/// Media type of components before the layout of the CNCF.
+/// The media type of components before the CNCF layout.
 const OLDER_COMPONENT: &str = "application/vnd.wasm.content.layer.v1+wasm";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Content {
     /// The digest of a component.
     Component(String),
-    /// The digest of the manifest that is for WebAssembly.
+    /// The digest of the manifest for the WebAssembly platform.
     Manifest(String),
 }
 
@@ -45,7 +44,7 @@ struct Part {
     platform: Value,
 }
 
-/// Reads a manifest.
+/// Parses a manifest or an index.
 pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
     let manifest: Manifest =
         serde_json::from_slice(manifest).context("its manifest cannot be read")?;
@@ -69,7 +68,8 @@ pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
     }
 }
 
-/// Configuration and manifest of a component. They hold no time, so the same component always has the same digest.
+/// Builds the config and the manifest of a component. They contain no current timestamp, so the same component always
+/// has the same digest.
 pub(super) fn describe(plugin: &Plugin, component: &[u8]) -> (Vec<u8>, Vec<u8>) {
     let component_digest = digest(component);
     let info = plugin.info();

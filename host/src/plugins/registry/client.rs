@@ -1,4 +1,4 @@
-//! The part of the distribution protocol that plugins need: reading and writing manifests and blobs.
+//! The subset of the OCI distribution protocol that plugins need: pulling and pushing manifests and blobs.
 //! <https://github.com/opencontainers/distribution-spec/blob/main/spec.md>
 
 mod authorize;
@@ -15,7 +15,8 @@ use self::exchange::{Answer, Ask};
 use super::{Reference, authorities, digest as digest_of};
 use crate::https::{Https, Trust, connections};
 
-/// Limit for manifests, and for answers without content. The specification asks registries to take manifests of this size.
+/// Size limit for manifests, and for responses that carry no blob. The specification recommends that registries accept
+/// manifests of this size.
 pub(super) const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 #[derive(Debug, Error)]
 pub(super) enum RegistryError {
@@ -27,28 +28,29 @@ pub(super) enum RegistryError {
     Refused(String),
 }
 
-/// Asks one registry about one repository.
+/// A client for one repository of one registry.
 pub(super) struct Client {
     http: Https,
-    /// As references name it; its address may be another one.
+    /// The host as written in references. The actual address may differ.
     host: String,
     repository: String,
-    /// Scheme and authority, tried in this order until one answers.
+    /// Base URLs, tried in order until one responds.
     bases: Vec<String>,
-    /// What a token is asked for: `pull`, or `pull,push`.
+    /// The actions to request a token for: `pull` or `pull,push`.
     actions: &'static str,
     authorization: Option<HeaderValue>,
-    /// Why the user's account could not be read.
+    /// The reason why the user's credentials could not be read.
     account_problem: Option<String>,
 }
 
 impl Client {
-    /// For reading. Connects to nothing yet.
+    /// Creates a client for pulling. No connection is opened yet.
     pub(super) fn new(reference: &Reference) -> Result<Self, RegistryError> {
         Self::to(reference, "pull")
     }
 
-    /// For reading and writing. Some registries refuse a token for reading without a hint that another one would do.
+    /// Creates a client for pulling and pushing. Some registries reject a pull-only token without indicating that a
+    /// wider scope would work.
     pub(super) fn to_push(reference: &Reference) -> Result<Self, RegistryError> {
         Self::to(reference, "pull,push")
     }
@@ -59,7 +61,7 @@ impl Client {
             "docker.io" | "index.docker.io" => "registry-1.docker.io",
             host => host,
         };
-        // As docker and podman do: without TLS only on this machine, where nobody can listen.
+        // As in docker and podman, plain HTTP is only allowed on loopback, where traffic cannot be intercepted.
         let schemes: &[&str] = if is_here(host) {
             &["https", "http"]
         } else {
@@ -80,7 +82,7 @@ impl Client {
         })
     }
 
-    /// A manifest by its tag or digest, with its digest.
+    /// Fetches a manifest by tag or digest. Returns its digest and its bytes.
     pub(super) async fn manifest(
         &mut self,
         version: &str,
@@ -107,7 +109,7 @@ impl Client {
         Ok((digest, answer.body))
     }
 
-    /// Checks that the bytes have this digest.
+    /// Fetches a blob and verifies its digest.
     pub(super) async fn blob(
         &mut self,
         digest: &str,
@@ -127,7 +129,7 @@ impl Client {
         Ok(answer.body)
     }
 
-    /// Does nothing if the repository has a blob with this digest.
+    /// Uploads a blob, unless the repository already has it.
     pub(super) async fn put_blob(
         &mut self,
         digest: &str,
@@ -139,7 +141,7 @@ impl Client {
             return Ok(());
         }
         let max_bytes = MAX_MANIFEST_BYTES;
-        // Some registries insist on this header, which hyper leaves out of requests without a body.
+        // Some registries require this header, which hyper omits from requests without a body.
         let empty = [(header::CONTENT_LENGTH, HeaderValue::from_static("0"))];
         let begun = self
             .ask(
@@ -174,7 +176,7 @@ impl Client {
         }
     }
 
-    /// Writes a manifest under its tag or digest.
+    /// Uploads a manifest under its tag or digest.
     pub(super) async fn put_manifest(
         &mut self,
         version: &str,
@@ -223,7 +225,7 @@ impl Client {
     }
 }
 
-/// True for a registry on this machine, whatever its port.
+/// Returns whether the registry is on loopback, on any port.
 fn is_here(host: &str) -> bool {
     let name = match host.rsplit_once(':') {
         Some((name, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => name,

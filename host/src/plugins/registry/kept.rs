@@ -1,4 +1,4 @@
-//! What was fetched from registries before: `blobs/` by digest, and in `tags/` the digest that a tag last had.
+//! Cache of registry downloads. `blobs/` stores blobs by digest, and `tags/` stores the last known digest of each tag.
 
 use std::{
     fs::{self, DirBuilder},
@@ -13,19 +13,19 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use super::Reference;
 use crate::process::regular_file;
 
-/// The oldest blobs go when all together are larger.
+/// Size limit of all blobs together. The oldest blobs are evicted first.
 const MAX_BYTES: u64 = 1 << 30;
 
-/// A folder of the user; nothing is kept without one.
+/// The cache directory. Without one, nothing is cached.
 pub(super) struct Kept(pub(super) Option<PathBuf>);
 
 impl Kept {
-    /// None if the file was changed: other bytes than those of the digest never come out.
+    /// Returns `None` if the file does not match the digest, so modified content is never returned.
     pub(super) fn blob(&self, digest: &str, max_bytes: u64) -> Option<Vec<u8>> {
         with_digest(&self.path("blobs", digest)?, digest, max_bytes)
     }
 
-    /// The digest that the tag had when it was last asked for.
+    /// The last known digest of the tag.
     pub(super) fn tag(&self, reference: &Reference) -> Option<String> {
         fs::read_to_string(self.path("tags", &reference.to_string())?).ok()
     }
@@ -42,7 +42,7 @@ impl Kept {
         }
     }
 
-    /// There is no limit to the number of tags: each takes 71 bytes.
+    /// The number of tags is not limited, because each takes only 71 bytes.
     pub(super) fn keep_tag(&self, reference: &Reference, digest: &str) {
         self.keep("tags", &reference.to_string(), digest.as_bytes());
     }
@@ -52,7 +52,7 @@ impl Kept {
         Some(self.0.as_ref()?.join(kind).join(name))
     }
 
-    /// Returns the path. A failure costs the next run a download, and is only logged.
+    /// Stores a file and returns its path. A failure is only logged, because it merely costs the next run a download.
     fn keep(&self, kind: &str, name: &str, bytes: &[u8]) -> Option<PathBuf> {
         let path = self.path(kind, name)?;
         let written = write(&path, bytes);
@@ -62,13 +62,13 @@ impl Kept {
     }
 }
 
-/// A file's content, if it has this digest.
+/// Reads a file if its content matches `digest`.
 fn with_digest(path: &Path, digest: &str, max_bytes: u64) -> Option<Vec<u8>> {
     let bytes = regular_file::read(path, max_bytes).ok()?;
     (super::digest(&bytes) == digest).then_some(bytes)
 }
 
-/// The digest that a blob of this name has.
+/// Decodes the digest from the file name of a blob.
 fn digest_of(name: &str) -> Option<String> {
     let digest = percent_decode_str(name).decode_utf8().ok()?;
     let is_digest = digest.strip_prefix("sha256:")?.len() == 64 && digest != name;
@@ -79,17 +79,17 @@ fn is_name(name: &str) -> bool {
     digest_of(name).is_some()
 }
 
-/// True for a file that was kept here: its name is its digest.
+/// Returns whether this cache wrote the file, that is, whether its name is its digest.
 fn is_blob(path: &Path) -> bool {
     let name = path.file_name().and_then(|name| name.to_str());
     let digest = name.and_then(digest_of);
     digest.is_some_and(|digest| with_digest(path, &digest, MAX_BYTES).is_some())
 }
 
-/// Programs that read at the same time see the whole file or none.
+/// Writes a file atomically, so that concurrent readers never see partial content.
 fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     let folder = path.parent().unwrap_or(Path::new("."));
-    // The folder above holds compiled plugins, which nobody else may change.
+    // The parent directory contains compiled plugins, which other users must not modify.
     DirBuilder::new()
         .recursive(true)
         .mode(0o700)

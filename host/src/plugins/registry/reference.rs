@@ -4,31 +4,30 @@ use std::{fmt, str::FromStr};
 
 use anyhow::{Context as _, bail, ensure};
 
-/// How such a name begins.
+/// The prefix of a registry reference.
 pub(crate) const SCHEME: &str = "oci://";
 
-/// The name of something in a registry, as the distribution specification of the Open Container Initiative has it, with its
-/// host always written out.
+/// A reference as defined by the OCI distribution specification. The host is always explicit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Reference {
-    /// Name or address, with its port where one was given.
+    /// Host name or address, with the port if one was given.
     pub(crate) host: String,
     /// Path within the registry.
     pub(crate) repository: String,
-    /// `latest` where neither tag nor digest was given; none beside a digest, which says more.
+    /// `latest` if neither tag nor digest was given. `None` if there is a digest, which takes precedence.
     pub(crate) tag: Option<String>,
     /// `sha256:` and the hexadecimal digest of the manifest.
     pub(crate) digest: Option<String>,
 }
 
 impl Reference {
-    /// What the registry is asked for: the digest, else the tag.
+    /// The version to request from the registry: the digest, or else the tag.
     pub(crate) fn version(&self) -> &str {
         let version = self.digest.as_deref().or(self.tag.as_deref());
         version.unwrap_or("latest")
     }
 
-    /// The same plugin, by what its content is.
+    /// The same repository, pinned to `digest`.
     pub(crate) fn at(&self, digest: &str) -> Self {
         Self {
             tag: None,

@@ -28,6 +28,6 @@ fn what_does_not_fit_goes_without_raw_data_once() {
     assert_eq!(read["overall"]["sent"], 7);
     let message = read["findings"][0]["message"].as_str().unwrap();
     assert!(message.contains("reportParts"), "{message}");
-    // There is nothing more to leave out.
+    // There is no raw data left to remove.
     assert_eq!(without_raw_data(&smaller, &why), None);
 }

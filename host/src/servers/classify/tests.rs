@@ -91,7 +91,7 @@ fn series_are_classified_by_their_names() {
     }
 }
 
-/// Hands out one batch.
+/// A source that returns a single batch.
 struct Once(Vec<Template>, Option<Batch>);
 
 impl Source for Once {

@@ -25,12 +25,12 @@ fn times_disagree_only_beyond_their_bucket() {
     assert_eq!(said(102).as_deref(), Some("server/client-sees-more"));
     assert_eq!(said(17), None);
     assert_eq!(said(10).as_deref(), Some("server/server-sees-more"));
-    // Within the first bucket nothing is known below 5 ms; small differences are not worth a word.
+    // The first bucket gives no lower bound, and small differences are not reported.
     let quick = buckets(&[("0.005", 1000), ("+Inf", 1000)]);
     assert!(times("GET pods", &of(1), &quick).is_none());
     assert!(times("GET pods", &of(14), &quick).is_none());
     assert!(times("GET pods", &of(16), &quick).is_some());
-    // Beyond the last bound there is no upper one.
+    // The last bucket has no upper bound.
     let slow = buckets(&[("0.005", 0), ("+Inf", 1000)]);
     assert!(times("GET pods", &of(60_000), &slow).is_none());
 }

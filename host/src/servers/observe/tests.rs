@@ -21,7 +21,7 @@ fn target(addresses: Vec<SocketAddr>) -> Target {
     }
 }
 
-/// An instance that counts its looks as requests, and fails the `failing`th.
+/// Starts a fake API server that reports its scrapes as requests, and fails scrape number `failing`.
 fn instance(start: u32, failing: u64) -> (SocketAddr, Arc<AtomicU64>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap();
@@ -67,7 +67,7 @@ fn an_instance_that_misses_a_look_stays_in_the_sum() {
     }
     let observed = observer.finish(&Stop::new());
     assert!(observed.changes.is_whole(), "{:?}", observed.changes);
-    // From the first look to the last, the failed one among them.
+    // The requests between the first and the last scrape, including the failed scrape.
     let all = looks.load(Ordering::SeqCst) - 1;
     let change = &observed.changes.instances;
     let change = change

@@ -1,4 +1,4 @@
-//! The parts of Prometheus' HTTP API for queries: `query` and `query_range`.
+//! A client for the `query` and `query_range` endpoints of the Prometheus HTTP API.
 
 use std::{
     path::Path,
@@ -22,17 +22,17 @@ use thiserror::Error;
 use super::Access;
 use crate::https::{Https, Trust, connections, form_encoded};
 
-/// For one query. Prometheus itself gives up after two minutes.
+/// Timeout of one query. Prometheus itself times out after two minutes.
 const DEADLINE: Duration = Duration::from_secs(60);
 const MAX_ANSWER_BYTES: usize = 64 << 20;
-/// How messages call a token or password.
+/// The name of the token or password in messages.
 const SECRET: &str = "the account at Prometheus";
-/// Between two attempts of a query.
+/// Delay before a query is retried.
 const PAUSE: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, Error)]
 pub enum ClientError {
-    /// URL, credentials or certificates that cannot be used.
+    /// The URL, credentials or certificates are invalid.
     #[error("Prometheus: {0}")]
     Access(String),
     #[error("query {query}: cannot reach Prometheus at {url}: {reason}")]
@@ -41,12 +41,12 @@ pub enum ClientError {
         url: String,
         reason: String,
     },
-    /// Prometheus answered with an error.
+    /// Prometheus responded with an error.
     #[error("query {query}: {reason}")]
     Refused {
         query: String,
         reason: String,
-        /// True if the query itself is wrong.
+        /// Whether the query itself is invalid.
         is_bad: bool,
     },
 }
@@ -56,13 +56,13 @@ impl ClientError {
         matches!(self, Self::Unreachable { .. })
     }
 
-    /// True if the user's flags or file are wrong.
+    /// Returns whether the error is caused by the user's flags or queries file.
     pub fn is_usage(&self) -> bool {
         matches!(self, Self::Refused { is_bad: true, .. } | Self::Access(_))
     }
 }
 
-/// Values with their times in seconds since 1970, without NaN.
+/// A time series. Each value has a Unix timestamp in seconds. NaN values are omitted.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Series {
     pub(super) labels: Vec<(String, String)>,
@@ -79,12 +79,12 @@ pub(super) struct Answer {
 pub struct Client {
     http: Https,
     access: Access,
-    /// Without a slash at the end.
+    /// Has no trailing slash.
     base: String,
 }
 
 impl Client {
-    /// Connects to nothing yet.
+    /// Validates the configuration. No connection is opened yet.
     pub fn new(access: &Access) -> Result<Self, ClientError> {
         let unusable = |reason: &str| ClientError::Access(format!("--prometheus: {reason}"));
         let uri: Uri = access
@@ -129,7 +129,7 @@ impl Client {
         self.ask(name, "/api/v1/query", &form).await
     }
 
-    /// The current value of each series, with its labels.
+    /// Returns the labels and the current value of each series.
     pub async fn now(
         &self,
         expression: &str,
@@ -159,7 +159,7 @@ impl Client {
         self.ask(name, "/api/v1/query_range", &form).await
     }
 
-    /// Tries a second time if Prometheus was away or busy.
+    /// Retries once, unless the error is a usage error.
     async fn ask(
         &self,
         name: &str,
@@ -176,7 +176,7 @@ impl Client {
         }
     }
 
-    /// A form: in the URL of a GET, else in the body.
+    /// Builds a request. The form is sent in the URL for GET, and in the body otherwise.
     fn request(
         &self,
         method: &Method,
@@ -225,7 +225,7 @@ impl Client {
         };
         let exchange = async {
             let mut response = send(Method::POST).await?;
-            // Proxies may let only GET pass. Prometheus' own client asks again in the same cases (`DoGetFallback`).
+            // Proxies may allow only GET. Prometheus' own client falls back in the same cases (`DoGetFallback`).
             if let StatusCode::FORBIDDEN
             | StatusCode::METHOD_NOT_ALLOWED
             | StatusCode::NOT_IMPLEMENTED = response.status()
@@ -273,7 +273,7 @@ impl Client {
 }
 
 impl Access {
-    /// The header `authorization`. Credentials are read for each query, so that a rotated token takes effect.
+    /// Returns the `authorization` header. Credentials are read for each query, so that a rotated token takes effect.
     pub fn authorization(&self) -> Result<Option<HeaderValue>, ClientError> {
         let read = |flag: &str, path: &Path| {
             secrets::note_file(SECRET, path);
@@ -330,7 +330,7 @@ fn read(answer: &Value) -> Result<Answer, String> {
             .filter(|(key, _)| *key != "__name__")
             .map(|(key, value)| (key.clone(), value.as_str().unwrap_or_default().to_owned()))
             .collect(),
-        // NaN, as of 0/0, means that there is no measurement.
+        // NaN, for example from 0/0, means that there is no measurement.
         values: values
             .into_iter()
             .filter(|(_, value)| !value.is_nan())

@@ -1,4 +1,4 @@
-//! Sends every query, and makes metrics, limits and findings of the answers.
+//! Sends every query, and converts the responses to metrics, thresholds and findings.
 
 use std::time::{Duration, SystemTime};
 
@@ -12,14 +12,14 @@ use kperf_results::threshold::ThresholdSpec;
 
 use crate::process::shutdown;
 
-/// How long the queries may go on after a signal.
+/// How long queries may continue after a signal.
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(5);
-/// For a trivial query, which tells an unreachable Prometheus from an expensive query.
+/// Timeout of a trivial query that distinguishes an unreachable Prometheus from an expensive query.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Most reported series of a query. Limits are judged on all series.
+/// Maximum number of series per query in the report. Thresholds are evaluated on all series.
 const MAX_SERIES: usize = 100;
-/// Prometheus refuses ranges with more points.
+/// Prometheus rejects range queries with more points.
 const MAX_POINTS: u32 = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,7 +29,7 @@ pub struct Window {
 }
 
 impl Window {
-    /// A window that would end before it begins is empty.
+    /// If `start` is after `end`, the window is empty.
     pub fn new(start: SystemTime, end: SystemTime) -> Self {
         Self {
             start: start.min(end),
@@ -44,23 +44,23 @@ impl Window {
 
 #[derive(Debug, Default)]
 pub struct Answers {
-    /// Each is named after its query.
+    /// Each metric is named after its query.
     pub metrics: Vec<report::Metric>,
-    /// Series beyond [`MAX_SERIES`]: limits are judged on them, but the report leaves them out.
+    /// Series beyond [`MAX_SERIES`]. Thresholds apply to them, but the report omits them.
     pub judged_only: Vec<report::Metric>,
-    /// Limits that decide about the exit code.
+    /// Thresholds that determine the exit code.
     pub limits: Vec<ThresholdSpec>,
-    /// Limits that only cause a warning.
+    /// Thresholds that only cause a warning.
     pub warnings: Vec<ThresholdSpec>,
     pub findings: Vec<report::Finding>,
-    /// Errors of queries without an answer.
+    /// The errors of failed queries.
     pub failures: Vec<ClientError>,
-    /// True if a signal cancelled queries.
+    /// Whether a signal cancelled queries.
     pub is_interrupted: bool,
 }
 
 impl Answers {
-    /// For a Prometheus that cannot be asked. The limits stay, and are missed.
+    /// Creates the results for a Prometheus that cannot be queried. The thresholds remain, and fail.
     pub(super) fn failed(queries: &Queries, error: &ClientError) -> Self {
         let mut answers = Self::default();
         answers.fail(error.clone());
@@ -101,7 +101,7 @@ impl Answers {
             }
             Err(error) => {
                 self.fail(error);
-                // A limit without an answer is missed.
+                // The thresholds of a failed query remain, and fail.
                 self.add_limits(query);
             }
         }
@@ -135,7 +135,7 @@ impl Answers {
                     series.len()
                 ),
             );
-            // Report the series that decides about each limit.
+            // Make sure that the worst series for each threshold is reported.
             for limit in query.limits.iter().chain(&query.warnings) {
                 let worst = (0..series.len()).reduce(|worst, at| {
                     if limit.is_worse(series[at].1, series[worst].1) {
@@ -253,7 +253,7 @@ async fn is_reachable(client: &Client) -> bool {
 }
 
 impl Aggregate {
-    /// None without values.
+    /// Returns `None` if the series has no values.
     fn of(self, series: &Series) -> Option<f64> {
         let values = series.values.iter().map(|(_, value)| *value);
         match self {

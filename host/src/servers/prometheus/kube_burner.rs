@@ -1,8 +1,8 @@
-//! kube-burner's alert profiles and metrics profiles as queries.
+//! Converts kube-burner's alert profiles and metrics profiles to queries.
 //!
-//! An alert fires if its expression has a value anywhere in the window, so its limit is 0 values. A metrics profile
-//! has no limits: the report has the mean of each metric over the window, and of an `instant` one the value at the
-//! end.
+//! An alert fires if its expression has a value anywhere in the window, so its threshold is 0 values. A metrics profile
+//! has no thresholds: the report contains the mean of each metric over the window, or for an `instant` metric the value
+//! at the end.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::queries::{Aggregate, Empty, Queries, Query};
 
-/// kube-burner's step of ranges.
+/// The step of kube-burner's range queries.
 const STEP: Duration = Duration::from_secs(30);
 
 #[derive(Deserialize)]
@@ -57,7 +57,7 @@ pub(super) fn queries(profile: Value) -> Result<Queries, String> {
     })
 }
 
-/// kube-burner has another placeholder for the length of the window.
+/// Replaces kube-burner's placeholder for the window length with `$window`.
 fn expression(text: &str) -> String {
     text.replace("{{.elapsed}}", "$window")
         .replace("{{ .elapsed }}", "$window")
@@ -77,7 +77,7 @@ fn alert(number: usize, expr: &str, entry: &Entry) -> Result<Query, String> {
     let limit = query.limit("<= 0")?;
     match entry.severity.as_str() {
         "error" | "critical" => query.limits.push(limit),
-        // As in kube-burner, an alert without a severity is only information.
+        // As in kube-burner, an alert without a severity is only informational.
         _ => query.warnings.push(limit),
     }
     Ok(query)
@@ -91,7 +91,7 @@ fn metric(query: &str, entry: &Entry) -> Query {
     }
 }
 
-/// A description without its placeholders, whose values are only known when the alert fires.
+/// Removes the placeholders from a description, because their values are only known when the alert fires.
 fn without_placeholders(description: &str) -> String {
     let mut words = String::new();
     let mut rest = description;

@@ -1,12 +1,12 @@
-//! Input files of KubeVirt's perfscale-audit, and its results as queries.
+//! Converts the input files of KubeVirt's perfscale-audit to queries.
 //!
-//! perfscale-audit has its queries in its code, and sends all of them, with or without expectations. So does this
-//! module; the exporter `perfscale_audit` writes perfscale-audit's file of results. Three things differ, since
-//! perfscale-audit has them wrong: a missed limit changes the exit code, a ratio is a limit of `other metric ×
-//! ratio`, and no values are not 0.
+//! perfscale-audit has hard-coded queries and sends all of them, with or without expectations. This module does the
+//! same, and the `perfscale_audit` exporter writes perfscale-audit's results file. Three behaviours differ, because
+//! they are bugs in perfscale-audit: a failed threshold changes the exit code, a ratio is a threshold of
+//! `other metric × ratio`, and an empty result is not treated as 0.
 //!
-//! URL, credentials, TLS and window come from the command line: a warning names each such key of the file, and the
-//! flag for it. Unknown keys are refused.
+//! The URL, credentials, TLS settings and window come from the command line. For each such key in the file, a warning
+//! names the flag to use. Unknown keys are rejected.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use super::queries::{Empty, MAX_INTERVAL, Queries, Query};
 
 const KEYS: [&str; 2] = ["prometheusScrapeInterval", "thresholdExpectations"];
 
-/// Keys that are ignored, with the flags for them.
+/// Ignored keys, each with a hint about the flag that replaces it.
 const IGNORED: [(&str, &str); 8] = [
     ("startTime", WINDOW),
     ("endTime", WINDOW),
@@ -32,7 +32,7 @@ const IGNORED: [(&str, &str); 8] = [
 ];
 const WINDOW: &str = "the window is that of the run, or --start, --end and --last of `audit`";
 
-/// Results that are also queried without an expectation.
+/// The results that are queried even without an expectation.
 const VALUES: [&str; 26] = [
     "vmiCreationToRunningSecondsP99",
     "vmiCreationToRunningSecondsP95",
@@ -73,7 +73,7 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
     let mut warnings = Vec::new();
     for (key, value) in input.as_object().into_iter().flatten() {
         match IGNORED.iter().find(|(ignored, _)| ignored == key) {
-            // Some files have empty values. Never show a value: some are secrets.
+            // Some files have empty values. Never print a value, because some are secrets.
             Some(_) if value.is_null() || value == "" => {}
             Some((_, instead)) => warnings.push(format!("{key}: is ignored; {instead}")),
             None if KEYS.contains(&key.as_str()) => {}
@@ -107,10 +107,11 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
     })
 }
 
-/// All queries of perfscale-audit. Those without values are left out silently, as most clusters lack some metrics.
+/// Returns all of perfscale-audit's queries. Empty results are omitted silently, because most clusters lack some
+/// metrics.
 fn all() -> impl Iterator<Item = Query> {
     let single = VALUES.iter().filter_map(|name| query(name)).map(|query| {
-        // Leave out NaN, the quantile of events that never happened.
+        // Filter out NaN, which is the quantile of an empty histogram.
         let expr = format!("{} >= 0", query.expr);
         Query { expr, ..query }
     });
@@ -144,7 +145,7 @@ fn expected(expectations: &Value) -> Result<Vec<Query>, String> {
                 .as_f64()
                 .ok_or_else(|| failed("value: is not a number"))?
         } else {
-            // The limit is on value / other metric.
+            // The threshold applies to value / other metric.
             let ratio = expectation["ratio"]
                 .as_f64()
                 .ok_or_else(|| failed("ratio: is not a number"))?;
@@ -159,7 +160,7 @@ fn expected(expectations: &Value) -> Result<Vec<Query>, String> {
     Ok(queries)
 }
 
-/// The container of a component of KubeVirt.
+/// Returns the container name of a KubeVirt component.
 fn container(name: &str) -> Option<&'static str> {
     Some(match name {
         "VirtAPI" => "virt-api",
@@ -169,7 +170,7 @@ fn container(name: &str) -> Option<&'static str> {
     })
 }
 
-/// The query for a name in perfscale-audit's results.
+/// Returns the query for a result name of perfscale-audit.
 fn query(name: &str) -> Option<Query> {
     percentile(name)
         .or_else(|| request_count(name))
@@ -179,7 +180,7 @@ fn query(name: &str) -> Option<Query> {
         .or_else(|| workqueue(name))
 }
 
-/// `vmiCreationToRunningSecondsP99`
+/// Handles names such as `vmiCreationToRunningSecondsP99`.
 fn percentile(name: &str) -> Option<Query> {
     let (of, percentile) = name.rsplit_once("SecondsP")?;
     let (from, phase) = match of {
@@ -196,7 +197,7 @@ fn percentile(name: &str) -> Option<Query> {
     Some(Query::new(name, expr, "seconds"))
 }
 
-/// `PATCH-virtualmachineinstances-count`
+/// Handles names such as `PATCH-virtualmachineinstances-count`.
 fn request_count(name: &str) -> Option<Query> {
     let (verb, resource) = name.strip_suffix("-count")?.split_once('-')?;
     let is_verb = !verb.is_empty() && verb.chars().all(|letter| letter.is_ascii_uppercase());
@@ -211,14 +212,14 @@ fn request_count(name: &str) -> Option<Query> {
     Some(Query::new(name, format!("sum({of})"), "requests"))
 }
 
-/// Requests that KubeVirt sent. `labels` begins with a comma.
+/// Returns the expression for the requests that KubeVirt sent. `labels` must be empty or start with a comma.
 fn requests(labels: &str) -> String {
     format!(
         "increase(kubevirt_rest_client_requests_total{{pod=~\"virt-controller.*|virt-handler.*|virt-operator.*|virt-api.*\"{labels}}}[$window])"
     )
 }
 
-/// `Running-phase-count`
+/// Handles names such as `Running-phase-count`.
 fn phase_count(name: &str) -> Option<Query> {
     let phase = name.strip_suffix("-phase-count")?;
     if phase.is_empty() || !phase.chars().all(|letter| letter.is_ascii_alphanumeric()) {
@@ -228,12 +229,13 @@ fn phase_count(name: &str) -> Option<Query> {
     Some(Query::new(name, format!("sum({of})"), "objects"))
 }
 
-/// Virtual machine instances by phase and node. KubeVirt before 2026 has another name for the metric.
+/// Returns the expression for VMIs by phase and node. KubeVirt versions before 2026 use a different metric name.
 fn phases(selector: &str) -> String {
     format!("node:kubevirt_vmi_phase:sum{selector} or kubevirt_vmi_phase_count{selector}")
 }
 
-/// `avgVirtAPIMemoryUsageInMB`; for virt-handler the average, least or most of all nodes, for each instance.
+/// Handles names such as `avgVirtAPIMemoryUsageInMB`. For virt-handler, the value is the average, minimum or maximum
+/// across nodes, per VMI.
 fn memory(name: &str) -> Option<Query> {
     let (how, component) = name.strip_suffix("MemoryUsageInMB")?.split_at_checked(3)?;
     if !matches!(how, "avg" | "min" | "max") {
@@ -254,7 +256,7 @@ fn memory(name: &str) -> Option<Query> {
     Some(Query::new(name, expr, "MB"))
 }
 
-/// `avgVirtControllerCPUUsage`
+/// Handles names such as `avgVirtControllerCPUUsage`.
 fn cpu(name: &str) -> Option<Query> {
     let (how, component) = name.strip_suffix("CPUUsage")?.split_at_checked(3)?;
     let container = container(component)?;
@@ -276,14 +278,14 @@ fn per_vmi(used: &str) -> String {
     format!("sum by (node) ({used}) / sum by (node) ({})", phases(""))
 }
 
-/// `virtControllerWorkqueueAddRate`
+/// Handles names such as `virtControllerWorkqueueAddRate`.
 fn workqueue(name: &str) -> Option<Query> {
     let rate = |metric: &str| {
         format!("rate(kubevirt_workqueue_{metric}{{container=\"virt-controller\"}}[$window])")
     };
     let (expr, unit) = match name.strip_prefix("virtControllerWorkqueue")? {
         "AddRate" => (format!("sum({})", rate("adds_total")), "per second"),
-        // perfscale-audit takes a rate here, too, whatever the name says.
+        // Despite the name, perfscale-audit computes a rate here too.
         "Depth" => (format!("sum({})", rate("depth")), "per second"),
         "P99Latency" => {
             let buckets = rate("queue_duration_seconds_bucket");

@@ -1,8 +1,8 @@
-//! The file of queries.
+//! Parses the queries file.
 //!
 //! ```yaml
-//! scrapeInterval: 30s            # of Prometheus; also the step of ranges
-//! settle: 30s                    # how long after a run to wait, so that its end was seen
+//! scrapeInterval: 30s            # of Prometheus; also the default step of range queries
+//! settle: 30s                    # how long to wait after a run, so that its end is scraped
 //! queries:
 //!   - name: api_p99              # name of the metric in the report
 //!     expr: histogram_quantile(0.99, sum by (le) (rate(apiserver_request_duration_seconds_bucket[$window])))
@@ -10,12 +10,12 @@
 //!     thresholds: ["<= 500ms"]
 //!   - name: api_memory
 //!     expr: process_resident_memory_bytes{job="apiserver"}
-//!     aggregate: max             # of all steps within the window; without it, one value at its end
-//!     severity: warning          # a missed limit does not change the exit code
-//!     empty: pass                # no values are fine (default: fail; zero = they are a 0)
+//!     aggregate: max             # over all steps in the window; default: the value at its end
+//!     severity: warning          # a failed threshold does not change the exit code
+//!     empty: pass                # allow an empty result (default: fail; zero: treat it as 0)
 //! ```
 //!
-//! `$window` stands for the length of the window in whole seconds (`42s`), `$rate` for four scrape intervals.
+//! `$window` expands to the length of the window in whole seconds (`42s`), and `$rate` to four scrape intervals.
 
 use std::{path::Path, time::Duration};
 
@@ -29,24 +29,24 @@ use kperf_text::file::{self, Kind};
 
 use crate::input::{duration::duration, profile};
 
-/// If the file does not say it; the same as in perfscale-audit.
+/// The same default as in perfscale-audit.
 const SCRAPE_INTERVAL: Duration = Duration::from_secs(30);
-/// Longer intervals and waits are mistakes in a unit.
+/// A longer interval or wait indicates a wrong unit.
 pub(super) const MAX_INTERVAL: Duration = Duration::from_secs(24 * 3600);
 const MAX_STEP: Duration = Duration::from_secs(366 * 24 * 3600);
-/// Always long enough for a rate.
+/// The number of scrape intervals in `$rate`, which is always enough to compute a rate.
 const RATE_INTERVALS: u32 = 4;
 
 #[derive(Debug, Error)]
 #[error("{}: {reason}", kperf_text::flag("--queries", file))]
 pub struct QueriesError {
-    /// As the user wrote it.
+    /// The path as the user specified it.
     pub file: String,
-    /// With the place in the file.
+    /// Includes the position in the file.
     pub reason: String,
 }
 
-/// Makes one value of a series within the window.
+/// Reduces the values of a series within the window to one value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Aggregate {
@@ -57,18 +57,18 @@ pub enum Aggregate {
     Sum,
 }
 
-/// What an answer without values means for the limits of a query.
+/// How an empty result affects the thresholds of a query.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Empty {
-    /// Limits are missed.
+    /// The thresholds fail.
     #[default]
     Fail,
-    /// Limits are not judged.
+    /// The thresholds are not evaluated.
     Pass,
-    /// Limits are judged on 0.
+    /// The thresholds are evaluated on the value 0.
     Zero,
-    /// As `Pass`, without a finding, for queries that the user has not asked for.
+    /// Like `Pass`, but without a finding. Used for queries that the user did not request.
     #[serde(skip)]
     Silent,
 }
@@ -88,14 +88,14 @@ pub struct Query {
     /// PromQL, with placeholders.
     pub expr: String,
     pub unit: String,
-    /// For a range of values; none = one value at the end of the window.
+    /// If set, this is a range query. Otherwise it is an instant query at the end of the window.
     pub aggregate: Option<Aggregate>,
-    /// Of a range; none = the scrape interval.
+    /// The step of a range query. Defaults to the scrape interval.
     pub step: Option<Duration>,
     pub empty: Empty,
-    /// Missed ones change the exit code.
+    /// Thresholds whose failure changes the exit code.
     pub limits: Vec<ThresholdSpec>,
-    /// Missed ones are findings.
+    /// Thresholds whose failure only causes a warning.
     pub warnings: Vec<ThresholdSpec>,
 }
 
@@ -106,7 +106,7 @@ pub struct Queries {
     /// How long to wait after a run.
     pub settle: Duration,
     pub queries: Vec<Query>,
-    /// Keys of the file that are ignored, with the flags for them.
+    /// Warnings about ignored keys, each naming the flag to use instead.
     pub warnings: Vec<String>,
 }
 
@@ -137,14 +137,14 @@ struct Entry {
     severity: Severity,
     #[serde(default)]
     empty: Empty,
-    /// For readers of the file.
+    /// Documents the query in the file.
     #[serde(default)]
     #[allow(dead_code, reason = "for people, not for us")]
     description: String,
 }
 
 impl Queries {
-    /// Reads a file of queries, an input of perfscale-audit, or a profile of kube-burner.
+    /// Reads a queries file, a perfscale-audit input file or a kube-burner profile.
     pub fn read(path: &Path) -> Result<Self, QueriesError> {
         let failed = |reason: String| QueriesError {
             file: path.display().to_string(),
@@ -207,7 +207,7 @@ impl Queries {
         })
     }
 
-    /// The expression with its placeholders filled in.
+    /// Returns the query's expression with its placeholders expanded.
     pub fn expression(&self, query: &Query, window: &Window) -> String {
         let whole = |length: Duration| format!("{}s", length.as_secs_f64().ceil().max(1.0));
         query
@@ -277,7 +277,7 @@ impl Query {
         Ok(query)
     }
 
-    /// A limit as in the file: `<= 0.5`.
+    /// Parses a threshold as it is written in the file: `<= 0.5`.
     pub(super) fn limit(&self, text: &str) -> Result<ThresholdSpec, String> {
         let limit = ThresholdSpec::parse(&format!("\"{}\" {}", self.name, text.trim()))
             .map_err(|error| format!("thresholds: {error}"))?;

@@ -21,7 +21,7 @@ struct Matcher {
 }
 
 impl Client {
-    /// A warning for each matcher of `expression` that misses series within the window.
+    /// Returns a warning for each matcher in `expression` that misses series within the window.
     pub async fn spelling_warnings(&self, expression: &str, window: &Window) -> Vec<String> {
         let seconds = window.length().as_secs().max(60);
         let mut warnings = Vec::new();

@@ -1,4 +1,4 @@
-//! ClusterLoader2's test configs, as far as this benchmark runs them. Nothing here talks to a cluster.
+//! The supported subset of the ClusterLoader2 test config format. This module does not access the cluster.
 
 pub mod decode;
 pub mod model;

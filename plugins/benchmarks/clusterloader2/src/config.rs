@@ -10,7 +10,7 @@ use serde_json::{Map, Value};
 
 use crate::measurements::pod_startup::moments::Definition;
 
-/// Measures how long pods take to start, as ClusterLoader2's PodStartupLatency does.
+/// Measures pod startup latency, like ClusterLoader2's PodStartupLatency.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -23,47 +23,47 @@ use crate::measurements::pod_startup::moments::Definition;
     "variables": "overrides", "yes_is_true": true,
 }]))]
 pub struct Config {
-    /// A ClusterLoader2 test config, relative to the configuration file's directory. Its templates lie beside it.
-    /// Without one, `workload` says what to create.
+    /// Path to a ClusterLoader2 test config, relative to the configuration file's directory. Template paths are
+    /// relative to the test config. If omitted, `workload` defines the pods to create.
     #[serde(default)]
     pub test_config: Option<String>,
-    /// Variables for the templates of the test config, like those of ClusterLoader2's override files:
-    /// `CL2_REPLICAS: 20`.
+    /// Template variables for the test config, as in ClusterLoader2's override files. Example: `CL2_REPLICAS: 20`.
     #[serde(default)]
     pub overrides: Map<String, Value>,
-    /// Names of steps to leave out, like ClusterLoader2's `--skip-steps`.
+    /// Names of steps to skip, like ClusterLoader2's `--skip-steps`.
     #[serde(default)]
     pub skip_steps: Vec<String>,
-    /// Value of `.Nodes` in the templates. If absent, the nodes are counted, which needs the grant `list:nodes`.
+    /// Value of `.Nodes` in the templates. If omitted, the nodes are counted, which requires the grant `list:nodes`.
     #[serde(default)]
     pub nodes: Option<u32>,
-    /// Requests a second at most while objects are created, patched and deleted; 0 = no limit. If absent, as many as
-    /// ClusterLoader2's clients send: 100 for each 100 nodes.
+    /// Rate limit in requests per second for creating, patching and deleting objects; 0 means unlimited. Defaults to
+    /// ClusterLoader2's client limit of 100 per 100 nodes.
     #[serde(default)]
     #[schemars(range(min = 0))]
     pub client_qps: Option<f64>,
-    /// How the moments create, schedule, run and watch are defined, and those of jobs. Numbers of different definitions
-    /// cannot be compared. If absent, as in ClusterLoader2 today: `watch-2026` for pods, `api-2024` for jobs.
+    /// How the create, schedule, run and watch timestamps of pods, and the timestamps of jobs, are defined. Latencies
+    /// measured with different definitions are not comparable. The defaults match current ClusterLoader2: `watch-2026`
+    /// for pods and `api-2024` for jobs.
     #[serde(default)]
     pub definition: Option<Definition>,
-    /// Limit of the 50th, 90th and 99th percentile of `pod_startup`, as a Go duration, for measurements without their
-    /// own. If absent, ClusterLoader2's 5s.
+    /// Threshold for the p50, p90 and p99 of `pod_startup`, as a Go duration. Applies to measurements that set no
+    /// threshold of their own. Defaults to 5s, as in ClusterLoader2.
     #[serde(default)]
     pub threshold: Option<String>,
-    /// How many bundles of objects a paced phase may be creating, patching or deleting at once. With more than the API
-    /// server's limit of mutating requests, 200 by default, the server only refuses some.
+    /// Maximum number of object bundles that a paced phase creates, patches or deletes concurrently. Values above the
+    /// API server's limit on mutating requests in flight (200 by default) only cause rejected requests.
     #[serde(default = "default_in_flight")]
     #[schemars(range(min = 1))]
     pub in_flight: u32,
-    /// Add every pod with its time stamps to the report.
+    /// Include every pod and its timestamps in the report.
     #[serde(default)]
     pub report_pods: bool,
-    /// What to create if there is no test config.
+    /// The pods to create if there is no test config.
     #[serde(default)]
     pub workload: Option<Workload>,
 }
 
-/// Pods to create at a rate and wait for.
+/// Creates pods at a fixed rate and waits until they run.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -82,13 +82,13 @@ pub struct Workload {
     pub rate_per_second: f64,
     /// Container image of the pods.
     pub image: String,
-    /// Run the pods on KWOK's virtual nodes only. They then tolerate KWOK's taint.
+    /// Run the pods only on KWOK's virtual nodes, and tolerate KWOK's taint.
     pub kwok: bool,
-    /// More tolerations of the pods, written as in a pod.
+    /// Additional tolerations, in the format of a pod spec.
     pub tolerations: Vec<Map<String, Value>>,
     /// Labels that a node must have to run the pods.
     pub node_selector: BTreeMap<String, String>,
-    /// How long to wait until all pods run and are ready, as a Go duration.
+    /// Timeout for all pods to be running and ready, as a Go duration.
     pub timeout: String,
 }
 
@@ -115,7 +115,7 @@ fn default_in_flight() -> u32 {
 const DEFAULT_THRESHOLD_NS: u64 = 5_000_000_000;
 
 impl Config {
-    /// Checks what the schema cannot express.
+    /// Validates the constraints that the schema cannot express.
     pub fn check(&self) -> Result<(), Failure> {
         if self.test_config.is_some() && self.workload.is_some() {
             return Err(Failure::invalid_config(
@@ -171,12 +171,12 @@ impl Config {
         duration_ns("workload.timeout", &workload.timeout).map(drop)
     }
 
-    /// How the moments of pods are defined.
+    /// Returns the definition of pod timestamps.
     pub fn definition(&self) -> Definition {
         self.definition.unwrap_or_default()
     }
 
-    /// Limit of `pod_startup` for measurements that have none of their own.
+    /// Returns the `pod_startup` threshold for measurements that set none.
     pub fn threshold_ns(&self) -> Result<u64, Failure> {
         match &self.threshold {
             Some(text) => duration_ns("threshold", text),

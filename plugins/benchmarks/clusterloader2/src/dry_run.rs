@@ -1,4 +1,4 @@
-//! Describes in sentences what a test would do. Nothing is created, and the cluster is not asked anything.
+//! Describes what a test would do, without creating objects or querying the cluster.
 
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
@@ -10,14 +10,14 @@ use crate::plan::{PlanState, StepPlan};
 /// Maximum number of a step's namespaces that are listed by name.
 const MAX_NAMED: usize = 10;
 
-/// One line for each namespace range, step, kind and namespace.
+/// Returns one line for the namespace range, and lines for each step, kind and namespace.
 pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
     let mut lines = vec![format!(
         "namespaces: {} ({}-1 to {}-{})",
         test.namespaces, test.prefix, test.prefix, test.namespaces
     )];
     let mut state = PlanState::new(seed, test.client_rate);
-    // Assume that no step takes longer than its pace.
+    // Assume that every step finishes on schedule.
     let mut now_ns = 0_u64;
     for step in &test.steps {
         match &step.work {

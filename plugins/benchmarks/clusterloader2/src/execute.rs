@@ -25,11 +25,11 @@ pub(crate) use phases::look_up_unknown;
 pub(crate) use wait::Left;
 
 pub(crate) enum Trouble {
-    /// The test continues but fails, as in ClusterLoader2.
+    /// The test continues but its result is a failure, as in ClusterLoader2.
     Step(String),
-    /// The test ends.
+    /// The test fails and skips the remaining steps.
     Fatal(String),
-    /// The whole run ends.
+    /// The whole run aborts with an error.
     Run(Failure),
 }
 
@@ -47,49 +47,49 @@ impl From<Failure> for Trouble {
     }
 }
 
-/// What all measurements of a test share.
+/// State shared by all measurements of a test.
 pub(crate) struct Shared<'a> {
     pub(crate) context: &'a RunContext,
     pub(crate) config: &'a Config,
     pub(crate) test: &'a Test,
-    /// The namespaces of measurements that name none.
+    /// The namespaces for measurements whose selector has no namespace.
     pub(crate) namespaces: Namespaces,
     /// True once objects may have been changed or deleted, so that some pods may be terminating.
     pub(crate) may_terminate: Cell<bool>,
-    /// True if the user named a Prometheus; empty until a measurement needs to know.
+    /// Whether the user configured a Prometheus server. Initialised on first use.
     pub(crate) has_prometheus: OnceCell<bool>,
-    /// When a wait for objects last ended.
+    /// When the most recent wait for objects finished.
     pub(crate) waited_ns: Cell<u64>,
-    /// When the time of each program that runs is over.
+    /// Deadlines of the running `Exec` programs.
     pub(crate) program_deadlines_ns: RefCell<Vec<u64>>,
     turns: Turns,
 }
 
-/// One call of a measurement.
+/// The execution context of one measurement call.
 pub(crate) struct Execution<'a> {
     pub(crate) shared: &'a Shared<'a>,
     pub(crate) started: Started,
-    /// True if nothing is measured.
+    /// True if the measurement was skipped.
     pub(crate) is_left_out: bool,
-    /// `[step: 02] Wait [00] - Jobs`, for messages.
+    /// Prefix for messages, such as `[step: 02] Wait [00] - Jobs`.
     place: String,
     problems: Problems,
-    /// A sentence for each result.
+    /// One summary line for each result.
     pub(crate) results: Vec<String>,
 }
 
-/// How a call of a measurement ended.
+/// The outcome of a measurement call.
 struct Ended<'a> {
     call: &'a Call,
     at_ns: u64,
     is_left_out: bool,
     problems: Vec<String>,
     results: Vec<String>,
-    /// True if the test must end.
+    /// True if the test must stop.
     is_over: Result<bool, Failure>,
 }
 
-/// The measurements with one method and identifier; `gather` ends what `start` began.
+/// Identifies a measurement instance by method and identifier. Its `start` and `gather` calls share state.
 type Instance<'a> = (&'a str, &'a str);
 
 struct Steps<'a> {
@@ -110,7 +110,7 @@ pub(crate) fn run_test(
         context,
         config,
         test,
-        // Other runs may have the same workload, whose pods must not count.
+        // Concurrent runs may use the same built-in workload; their pods must not be counted.
         namespaces: match config.test_config {
             Some(_) => Namespaces::all_or(test.all_namespaces()),
             None => Namespaces::only(test.all_namespaces()),
@@ -129,7 +129,7 @@ pub(crate) fn run_test(
         results: Vec::new(),
     };
     let done = steps.run();
-    // A test that failed may have ended before all pod startups were gathered: report them now.
+    // A failed test may have stopped before all pod startup latencies were gathered, so report them now.
     if done.is_err() || !steps.problems.0.is_empty() {
         for ((_, identifier), started) in std::mem::take(&mut steps.started) {
             Execution::new(&shared, started, String::new()).keep_startup(identifier);
@@ -168,7 +168,7 @@ impl<'a> Steps<'a> {
         Ok(())
     }
 
-    /// Runs the measurements of a step at the same time; returns true if the test must end.
+    /// Runs the measurements of a step concurrently. Returns true if the test must stop.
     fn measure(&mut self, step: &str, calls: &'a [Call]) -> Result<bool, Failure> {
         let start_ns = run::now_ns();
         let shared = self.shared;
@@ -194,7 +194,7 @@ impl<'a> Steps<'a> {
             self.started.insert(key, started);
             ended.extend(calls);
         }
-        // The order of the test config.
+        // Restore the order of the test config.
         ended.sort_by_key(|one| calls.iter().position(|call| std::ptr::eq(call, one.call)));
         for entry in ended.chunk_by(|one, next| one.call.entry == next.call.entry) {
             let has_problems = entry.iter().any(|one| !one.problems.is_empty());
@@ -220,7 +220,7 @@ impl<'a> Steps<'a> {
     }
 }
 
-/// Runs the calls of one measurement, which share its state, one after another.
+/// Runs the calls of one measurement instance sequentially, because they share its state.
 async fn run_calls<'a>(
     shared: &'a Shared<'a>,
     step: &str,
@@ -253,7 +253,7 @@ async fn run_calls<'a>(
     (started, ended)
 }
 
-/// ClusterLoader2's JUnit report has a case for each measurement, whose time counts from the start of the step.
+/// Reports a JUnit test case. ClusterLoader2 has one case per measurement, timed from the start of the step.
 fn report_case(step: &str, calls: &[Ended<'_>], start_ns: u64, test: &str) {
     let Some(entry) = calls.first().map(|one| &one.call.entry) else {
         return;
@@ -267,7 +267,7 @@ fn report_case(step: &str, calls: &[Ended<'_>], start_ns: u64, test: &str) {
     run::report_metric("case", seconds, "seconds", &labels);
 }
 
-/// Records a failure; returns true if the test must end.
+/// Records the error in `result`, if any. Returns true if the test must stop.
 fn note(
     place: &str,
     result: Result<(), Trouble>,
@@ -295,7 +295,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Lets the other measurements of the step go on.
+    /// Sleeps while the other measurements of the step continue.
     pub(crate) async fn pause(&self, ms: u64) -> Result<(), Failure> {
         self.shared.turns.pause(ms).await
     }
@@ -306,7 +306,7 @@ impl<'a> Execution<'a> {
         self.problems.add(code, message);
     }
 
-    /// Reports a missed limit: as a problem if it is enforced, else as a warning.
+    /// Reports a failed threshold: as a problem if the threshold is enforced, otherwise as a warning.
     pub(crate) fn judged(&mut self, code: &str, message: String, is_enforced: bool) {
         if is_enforced {
             self.problem(code, message);
@@ -316,7 +316,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Adds a summary to the report, in the JSON that ClusterLoader2 writes to a file.
+    /// Adds a summary to the report, in the JSON format of ClusterLoader2's summary files.
     pub(crate) fn document(&self, name: &str, summary: &impl Serialize) {
         let mut text = Vec::new();
         // Writing to memory cannot fail.
@@ -326,7 +326,7 @@ impl<'a> Execution<'a> {
         }
     }
 
-    /// Labels of a distribution that ClusterLoader2 writes as `<method>_<identifier>`.
+    /// Returns the labels of a distribution that ClusterLoader2 writes as `<method>_<identifier>`.
     pub(crate) fn labels_of(&self, method: &str, identifier: &str) -> [Label; 3] {
         [
             label("method", method),

@@ -1,37 +1,43 @@
-//! Runs ClusterLoader2's test configs; without one, a workload from a few numbers. The benchmark's released name is
-//! `pod_startup_latency`.
+//! Runs ClusterLoader2 test configs, or a built-in workload if no test config is given. The benchmark's released name
+//! is `pod_startup_latency`.
 //!
-//! Input: a [`Config`]. Output, by these names:
+//! The input is a [`Config`]. The benchmark reports these results:
 //!
 //! | kind | name | labels |
 //! | --- | --- | --- |
 //! | distribution | `create_to_schedule`, `schedule_to_run`, `run_to_watch`, `schedule_to_watch`, `pod_startup`, and with the definition `watch-2026` also `create_to_run` | `measurement`, `test`, `definition`, `set` |
-//! | metric, `objects` | `pods`: how many were seen | `measurement`, `test`, `definition`, `set` |
-//! | metric, `objects` | `pods_without_times`: how many are missing in a distribution because a moment is unknown; only if there are any | the same, and `transition` |
-//! | metric, `objects` | `objects_without_times`: the same for jobs, claims and load balancers | those of the distribution, and `transition` |
-//! | metric, `objects` | `pods_never_ran`: only if there are any | `measurement`, `test`, `definition` |
+//! | metric, `objects` | `pods`: the number of pods observed | `measurement`, `test`, `definition`, `set` |
+//! | metric, `objects` | `pods_without_times`: pods omitted from a distribution because a timestamp is missing; reported only if non-zero | the same, and `transition` |
+//! | metric, `objects` | `objects_without_times`: the same for jobs, claims and load balancers | the distribution's labels, and `transition` |
+//! | metric, `objects` | `pods_never_ran`: reported only if non-zero | `measurement`, `test`, `definition` |
 //! | metric, `seconds` | `threshold` of `pod_startup` | `measurement`, `test`, `definition`, and `percentile` (`50`, `90`, `99`) |
-//! | metric, `seconds` | `api_call_latency` of the measurement `APIResponsivenessPrometheus`, from the servers' own histograms | `measurement` (its `summaryName`), `test`, `verb`, `resource`, `subresource`, `scope`, `quantile` |
-//! | metric, `requests` | `api_calls`, and of them `api_calls_slow` | the same without `quantile` |
+//! | metric, `seconds` | `api_call_latency` of the measurement `APIResponsivenessPrometheus`, from the API servers' histograms | `measurement` (its `summaryName`), `test`, `verb`, `resource`, `subresource`, `scope`, `quantile` |
+//! | metric, `requests` | `api_calls`, and its subset `api_calls_slow` | the same without `quantile` |
 //! | metric, `seconds` | `timer` of the measurement `Timer` | `measurement`, `test`, `timer` |
-//! | metric, its unit | `prometheus_query`: an answer of `GenericPrometheusQuery` | `measurement` (its `metricName`), `test`, `query`, and its dimensions |
+//! | metric, its unit | `prometheus_query`: a query result of `GenericPrometheusQuery` | `measurement` (its `metricName`), `test`, `query`, and its dimensions |
 //! | metric, `seconds` | `prometheus_latency`: percentiles of `NetworkProgrammingLatency`, `InClusterNetworkLatency`, `DnsLookupLatency` and others | `measurement`, `test`, `quantile` |
 //! | metric, `cores` and `bytes` | `system_pod_cpu`, `system_pod_memory` of `TestMetrics` | `measurement`, `test`, `container`, `quantile` |
 //! | metric, its unit | `network_performance` of `NetworkPerformanceMetrics` | `method`, `measurement`, `test`, `metric`, `value` |
-//! | metric, `seconds` | `case`: when a measurement of a step ended, counted from the start of the step, for JUnit | `case` (its name there), `test` |
-//! | metric, `ratio` and `seconds` | `api_availability`, `api_unavailable` (the longest time) of `APIAvailability` | `measurement`, `test` |
-//! | distribution | of `JobLifecycleLatency`, `ResourceClaimAllocationLatency` and `ServiceCreationLatency`, by ClusterLoader2's names | `method`, `measurement`, `test` |
+//! | metric, `seconds` | `case`: time from the start of a step to the end of one of its measurements, for JUnit | `case` (the JUnit case name), `test` |
+//! | metric, `ratio` and `seconds` | `api_availability`, `api_unavailable` (the maximum outage duration) of `APIAvailability` | `measurement`, `test` |
+//! | distribution | of `JobLifecycleLatency`, `ResourceClaimAllocationLatency` and `ServiceCreationLatency`, named as in ClusterLoader2 | `method`, `measurement`, `test` |
 //! | document | ClusterLoader2's summary file, for each measurement that is not a distribution ([`summaries`]) | `test` |
 //!
-//! `measurement` is the identifier in the test config, `test` the config's name, `definition` `api-2024` or
-//! `watch-2026` (see [`measurements::pod_startup::moments`]), `set` empty for all pods or `Stateless` or `Stateful`.
-//! Together they name ClusterLoader2's file: `<set>PodStartupLatency_<measurement>_<test>_<time>.json`. An empty set
-//! has an empty distribution, which ClusterLoader2 writes as zeros.
+//! `measurement` is the identifier in the test config, and `test` is the config's name. `definition` is `api-2024` or
+//! `watch-2026` (see [`measurements::pod_startup::timestamps`]). `set` is `Stateless`, `Stateful`, or empty for all
+//! pods. Together these labels form ClusterLoader2's file name:
+//! `<set>PodStartupLatency_<measurement>_<test>_<time>.json`. An empty set has an empty distribution, which
+//! ClusterLoader2 writes as zeros.
 //!
-//! The verdict is "failed" when a percentile of `pod_startup` is above its threshold, a pod never ran, operations
-//! failed, or a step went wrong. Other differences from ClusterLoader2: rates do not drift, a pod is known by its uid
-//! rather than by its name, WaitForControlledPodsRunning reads the status of the controllers instead of counting pods, and
-//! the other measurements of a step wait while `Exec` runs its program.
+//! The benchmark fails if a percentile of `pod_startup` exceeds its threshold, a pod never ran, or an operation or step
+//! failed.
+//!
+//! Other differences from ClusterLoader2:
+//!
+//! - Rates do not drift.
+//! - Pods are identified by UID rather than by name.
+//! - `WaitForControlledPodsRunning` reads the controllers' status instead of counting pods.
+//! - `Exec` blocks the other measurements of its step while its program runs.
 
 pub mod cl2;
 pub mod config;
@@ -62,7 +68,7 @@ impl Benchmark for ClusterLoader2 {
     fn wanted_grants() -> Vec<String> {
         // Templates may create and watch objects of any kind. `*:*.*` does not cover secrets and RBAC.
         let objects = ["*:*.*", "*:secrets", "*:*.rbac.authorization.k8s.io"];
-        // Measurements ask kubelets and the control plane, and call services from pods of their own.
+        // Measurements query kubelets and the control plane, and call services from their own pods.
         let calls = [
             "get:nodes/proxy",
             "get:pods/proxy@kube-system",
@@ -104,7 +110,7 @@ impl Benchmark for ClusterLoader2 {
 
 kperf_sdk::export_benchmark!(ClusterLoader2);
 
-/// `test-` and six letters and digits derived from the run's id, so that two runs never share namespaces.
+/// Returns `test-` followed by six characters derived from the run ID, so that two runs never share namespaces.
 fn default_prefix(run_id: &str) -> String {
     let mut random = Random::new(digest(run_id.as_bytes()));
     let letters = b"bcdfghjklmnpqrstvwxz2456789";
@@ -115,7 +121,7 @@ fn default_prefix(run_id: &str) -> String {
     format!("test-{}", drawn.collect::<String>())
 }
 
-/// ClusterLoader2 would delete namespaces that are named like `test-abc123-1`.
+/// Warns that `deleteStaleNamespaces` is ignored. ClusterLoader2 would delete namespaces named like `test-abc123-1`.
 fn note_stale_namespaces() {
     let is_stale = |namespace: &String| {
         let namespace: Value = serde_json::from_str(namespace).unwrap_or_default();
@@ -156,14 +162,15 @@ fn load(context: &RunContext, config: &Config) -> Result<Test, Failure> {
     sources.skipped_steps.clone_from(&config.skip_steps);
     sources.client_qps = config.client_qps;
     let test = Test::load(&sources, name, &prefix)?;
-    // Only for information: environment variables may be meant for other tests.
+    // Informational only: environment variables may be meant for other tests.
     if let Some(message) = unread(config.overrides.keys(), &sources.read_variables()) {
         findings::info("unused-variables", &message);
     }
     Ok(test)
 }
 
-/// Value of `.Nodes`: as configured, else the number of schedulable nodes without taints, else 1.
+/// Returns the value of `.Nodes`: the configured number, else the number of schedulable untainted nodes, or 1 if
+/// listing nodes is denied.
 fn nodes(config: &Config) -> Result<u64, Failure> {
     if let Some(nodes) = config.nodes {
         return Ok(u64::from(nodes));

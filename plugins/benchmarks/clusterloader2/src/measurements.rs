@@ -1,6 +1,6 @@
-//! ClusterLoader2's measurements. Each file reads and runs the calls of one method, or of a few similar ones.
+//! ClusterLoader2's measurements. Each module decodes and runs the calls of one method, or of a few similar methods.
 //!
-//! All calls are read before the run, so that unsupported ones are known before anything is created.
+//! All calls are decoded before the run, so that unsupported calls are detected before anything is created.
 
 pub mod api_calls;
 mod availability;
@@ -44,18 +44,18 @@ pub(crate) use timer::note_shorter_waits;
 #[derive(Clone, Debug)]
 pub struct Call {
     pub method: String,
-    /// Calls of one method with the same identifier belong together: `gather` ends what `start` began.
+    /// Calls with the same method and identifier share state: `gather` finishes the measurement that `start` started.
     pub identifier: String,
-    /// `start`, `gather` and so on; empty for methods with a single action.
+    /// The action, such as `start` or `gather`. Empty for methods with a single action.
     pub verb: String,
     pub task: Task,
     /// Path in the test config, for messages.
     pub path: String,
-    /// `[02] - PodStartupLatency`, as ClusterLoader2's JUnit report names the entry of the step.
+    /// The name of the step's entry in ClusterLoader2's JUnit report, such as `[02] - PodStartupLatency`.
     pub entry: String,
 }
 
-/// What a call does, by method.
+/// The decoded action and parameters of a call, with one variant per method.
 #[derive(Clone, Debug)]
 pub enum Task {
     ApiCalls(api_calls::Task),
@@ -66,7 +66,7 @@ pub enum Task {
     Exec(exec::Command),
     FinishedJobs(finished_jobs::Task),
     JobLatency(job_latency::Task),
-    /// Not supported here. `is_waited_for` means that later steps rely on the call.
+    /// An unsupported method. `is_required` means that later steps rely on the call.
     LeftOut {
         is_waited_for: bool,
     },
@@ -105,7 +105,7 @@ pub(crate) struct Started {
     network_policies: Kept<network_policies::Setup>,
     node_sync: Kept<node_sync::Synced>,
     pod_startup: Kept<pod_startup::Followed>,
-    /// When the probes were ready.
+    /// When the probes became ready.
     probes: Kept<u64>,
     prometheus: Kept<prometheus::Started>,
     scheduling: Kept<control_plane::Scheduling>,
@@ -116,7 +116,8 @@ pub(crate) struct Started {
 }
 
 impl Started {
-    /// Looks at what changes while nothing else looks: objects whose time limits run, services, and what system pods use.
+    /// Polls state that must be sampled between calls: controllers with running timeouts, services, and the resource
+    /// usage of system pods.
     pub(crate) fn look(&mut self) {
         if let Some(followed) = self.controlled_pods.get_mut() {
             followed.look_in_passing();
@@ -130,15 +131,16 @@ impl Started {
     }
 }
 
-/// These methods create their own objects and traffic: without them a test would do nothing, and pass.
+/// Unsupported methods that create their own objects and traffic. If they were skipped, the test would do nothing and
+/// pass.
 const MAKE_A_WORKLOAD: [&str; 2] = ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
 const SKIP: &str = "leave out its steps by their names, --set 'skipSteps=[\"NAME\"]'";
 
-/// The measurements that `SLOMeasurement` stands for.
+/// The measurements that `SLOMeasurement` expands to.
 const SLOS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
 
-/// ClusterLoader2's other methods, which a test can do without.
+/// Unsupported ClusterLoader2 methods that a test can safely skip.
 const LEFT_OUT: [&str; 12] = [
     "BlockProfile",
     "CPUProfile",
@@ -154,11 +156,11 @@ const LEFT_OUT: [&str; 12] = [
     "PodPeriodicCommand",
 ];
 
-/// Later steps make no sense without these methods.
+/// Unsupported methods that later steps depend on.
 const WAITED_FOR: [&str; 2] = ["WaitForResourceClaims", "RestartApiserver"];
 
 impl Task {
-    /// `None` if the method has no action of this name.
+    /// Returns `None` if the method has no such action.
     fn read(
         method: &str,
         verb: &str,
@@ -228,7 +230,7 @@ impl Task {
         })
     }
 
-    /// True if the call needs an earlier `start`.
+    /// True if the call requires an earlier `start`.
     pub(crate) fn needs_a_start(&self) -> bool {
         matches!(
             self,
@@ -252,7 +254,7 @@ impl Task {
         matches!(self, Self::Probes(_) | Self::Prometheus(_))
     }
 
-    /// Reads the files that the parameters name.
+    /// Reads the files referenced by the parameters.
     pub fn read_files(
         &mut self,
         sources: &Sources,
@@ -322,7 +324,7 @@ impl Task {
 }
 
 impl Call {
-    /// Reads entry `number` of a step's `measurements`, which may have several instances.
+    /// Decodes the entry at `index` in a step's `measurements`. An entry may have several instances.
     pub fn read_all(
         value: &Value,
         number: usize,
@@ -353,7 +355,7 @@ impl Call {
         let mut add = |identifier: &str, params: &Map<String, Value>, path: &str| {
             for method in methods {
                 let mut params = params.clone();
-                // Parameters of one part of `SLOMeasurement`.
+                // Per-method parameter overrides of `SLOMeasurement`.
                 let own = params.get("overrides").and_then(|all| all.get(method));
                 if let Some(Value::Object(own)) = own.cloned() {
                     params.extend(own);
@@ -403,12 +405,13 @@ impl Call {
         })
     }
 
-    /// A sentence about what the call measures otherwise without a Prometheus.
+    /// Describes how the call's results differ without Prometheus.
     fn otherwise(&self) -> Option<&'static str> {
         matches!(self.task, Task::ApiCalls(_)).then_some(api_calls::OTHERWISE)
     }
 
-    /// A sentence that begins with the method and says what is not measured; `None` if nothing is left out.
+    /// Returns a message, starting with the method name, about what the call does not measure. Returns `None` if the
+    /// call is fully supported.
     pub fn left_out(&self) -> Option<String> {
         let method = &self.method;
         match &self.task {
@@ -428,10 +431,10 @@ impl Call {
     }
 }
 
-/// Selects the objects that a measurement looks at.
+/// Selects the objects of a measurement.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Selector {
-    /// Empty = all namespaces.
+    /// Empty means all namespaces.
     pub namespace: String,
     /// Label selector, as for kubectl's `--selector`.
     pub labels: String,

@@ -1,4 +1,5 @@
-//! Plans what a step with phases does and when. Nothing here touches the cluster, so that a dry run uses the same plan.
+//! Plans and schedules the actions of a step with phases. Planning does not access the cluster, so a dry run uses the
+//! same plan.
 
 use std::collections::BTreeMap;
 
@@ -8,14 +9,14 @@ use crate::cl2::reconcile::{MAX_ACTIONS, Reconciler, Unit, Verb};
 use crate::cl2::test::TestPhase;
 use crate::cl2::tuning::{TokenBucket, Tuning, schedule};
 
-/// State that is kept from step to step.
+/// Plans steps, keeping object counts and rate limiter state between them.
 #[derive(Clone, Debug)]
 pub struct PlanState {
-    /// Number of existing objects.
+    /// Tracks the number of existing objects.
     pub reconciler: Reconciler,
     buckets: BTreeMap<String, TokenBucket>,
     random: Random,
-    /// What ClusterLoader2's clients let through; `None` = no limit.
+    /// Emulates the rate limiter of ClusterLoader2's clients. `None` means unlimited.
     clients: Option<TokenBucket>,
 }
 
@@ -26,7 +27,7 @@ pub struct Slot {
     pub at_ns: u64,
     /// Index of the phase in the step.
     pub phase: u32,
-    /// Index of the unit in the phase.
+    /// Index of the action in the phase.
     pub unit: u32,
 }
 
@@ -34,27 +35,27 @@ pub struct Slot {
 pub struct StepPlan {
     /// The actions of each phase.
     pub units: Vec<Vec<Unit>>,
-    /// Actions of all paced phases, in order of time.
+    /// The actions of all paced phases, sorted by start time.
     pub paced: Vec<Slot>,
-    /// Phases without a pace.
+    /// The parallelism-limited phases, which are not paced.
     pub closed: Vec<Closed>,
-    /// Time from the start of the step before which it does not end.
+    /// Minimum duration of the step.
     pub end_ns: u64,
 }
 
-/// A phase whose workers begin with the next action when they are done with one.
+/// A closed-loop phase: each worker starts its next action when the previous action finishes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Closed {
     /// Index of the phase in the step.
     pub phase: u32,
     pub workers: u32,
-    /// Earliest start of each unit, in nanoseconds from the start of the step.
+    /// Earliest start of each action, in nanoseconds from the start of the step.
     pub earliest_ns: Vec<u64>,
 }
 
 impl PlanState {
-    /// No objects exist yet. `seed` makes random times repeatable. At most `client_rate` requests a second are sent, after twice as
-    /// many at once.
+    /// Creates a planner that assumes no objects exist. `seed` makes random schedules reproducible. `client_rate` is
+    /// the client rate limit in req/s, with a burst of twice that rate.
     pub fn new(seed: u64, client_rate: f64) -> Self {
         Self {
             reconciler: Reconciler::default(),
@@ -66,7 +67,7 @@ impl PlanState {
         }
     }
 
-    /// Plans the phases of one step, which begins at `now_ns`.
+    /// Plans the phases of a step that starts at `now_ns`.
     pub fn step(&mut self, phases: &[TestPhase], now_ns: u64) -> Result<StepPlan, String> {
         let mut plan = StepPlan::default();
         let mut shared: BTreeMap<&str, Vec<u32>> = BTreeMap::new();
@@ -125,7 +126,7 @@ impl PlanState {
         Ok(plan)
     }
 
-    /// Lets actions start only when ClusterLoader2's clients would send them.
+    /// Delays actions until ClusterLoader2's client rate limiter would allow them.
     fn slow_down(&mut self, plan: &mut StepPlan, phases: &[TestPhase], now_ns: u64) {
         let Some(clients) = &mut self.clients else {
             return;
@@ -136,7 +137,7 @@ impl PlanState {
             closed,
             ..
         } = plan;
-        // Phases without a pace seldom share a step with others, and then are limited by themselves.
+        // Closed-loop phases rarely share a step with paced phases. If they do, they are rate-limited separately.
         let mut of_closed = clients.clone();
         for slot in &mut *paced {
             let requests = requests(phases, units, slot.phase, slot.unit);
@@ -156,7 +157,7 @@ impl PlanState {
     }
 }
 
-/// How many requests a unit takes. An object is read before it is patched.
+/// Returns the number of requests for an action. A patch takes two, because the object is read first.
 fn requests(phases: &[TestPhase], units: &[Vec<Unit>], phase: u32, unit: u32) -> usize {
     let phase = phase as usize;
     let members = phases.get(phase).map_or(1, |phase| phase.bundle.len());
@@ -167,7 +168,7 @@ fn requests(phases: &[TestPhase], units: &[Vec<Unit>], phase: u32, unit: u32) ->
     }
 }
 
-/// Units of phases that share a token bucket, taken from each phase in turn.
+/// Interleaves the actions of phases that share a token bucket, round-robin.
 fn in_turns(units: &[Vec<Unit>], phases: &[u32]) -> Vec<(u32, u32)> {
     let of = |phase: u32| units.get(phase as usize).map_or(0, Vec::len) as u32;
     let most = phases.iter().map(|&phase| of(phase)).max().unwrap_or(0);
@@ -182,7 +183,7 @@ impl StepPlan {
         self.units.iter().map(Vec::len).sum()
     }
 
-    /// Time from the start of the step to the last action that has one.
+    /// Returns the start time of the last action, relative to the start of the step.
     pub fn length_ns(&self) -> u64 {
         let paced = self.paced.last().map(|slot| slot.at_ns);
         let closed = self
@@ -199,7 +200,7 @@ impl StepPlan {
             .all(|unit| unit.verb == Verb::Create)
     }
 
-    /// Number of objects by verb, kind and namespace.
+    /// Returns the number of objects by verb, kind and namespace.
     pub fn objects(&self, phases: &[TestPhase]) -> BTreeMap<(&'static str, String, String), u64> {
         let mut objects = BTreeMap::new();
         for (phase, units) in phases.iter().zip(&self.units) {

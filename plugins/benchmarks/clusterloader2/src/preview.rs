@@ -36,7 +36,7 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
                 }
                 for phase in phases {
                     let replicas = phase.replicas_per_namespace;
-                    // The run reports a phase that cannot be planned, and changes nothing for it.
+                    // The run reports a phase that cannot be planned and changes no objects for it.
                     let units = reconciler.plan(&phase.namespaces, &phase.identities(), replicas);
                     let units = units.unwrap_or_default();
                     preview::declare(context, operations(phase, units, &new_namespaces));
@@ -46,8 +46,8 @@ pub(crate) fn declare(context: &RunContext, test: &Test) {
     }
 }
 
-/// All operations that may hit an existing object. Of the others, one for each verb and namespace suffices to check the
-/// permission.
+/// Returns every operation that may affect an existing object. For other operations, one per verb and namespace is
+/// enough to check the permission.
 fn operations<'a>(
     phase: &'a TestPhase,
     units: Vec<Unit>,

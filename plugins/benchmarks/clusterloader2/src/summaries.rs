@@ -25,7 +25,7 @@ pub struct DataItem {
     pub labels: BTreeMap<String, String>,
 }
 
-/// Latencies of API servers, from `APIResponsivenessPrometheus`.
+/// Builds the `APIResponsivenessPrometheus` summary of API call latencies.
 pub fn of_api_calls(all: &[Measured]) -> PerfData {
     let item = |one: &Measured| {
         let percentiles = ["Perc50", "Perc90", "Perc99"].into_iter();
@@ -55,7 +55,7 @@ pub fn of_api_calls(all: &[Measured]) -> PerfData {
     }
 }
 
-/// `SchedulingThroughput`, in pods a second.
+/// The `SchedulingThroughput` summary, in pods per second.
 #[derive(Debug, Serialize)]
 pub struct SchedulingThroughput {
     pub perc50: f64,
@@ -64,7 +64,7 @@ pub struct SchedulingThroughput {
     pub max: f64,
 }
 
-/// `APIAvailability`. Machines of the control plane are not asked one by one, so `hostMetrics` is null.
+/// The `APIAvailability` summary. Control plane hosts are not probed individually, so `hostMetrics` is null.
 #[derive(Debug, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ApiAvailability {
@@ -78,11 +78,11 @@ pub struct ApiAvailability {
 #[serde(rename_all = "camelCase")]
 pub struct Availability {
     pub availability_percentage: f64,
-    /// In Go's format for durations.
+    /// A Go duration string.
     pub longest_unavailable_period: String,
 }
 
-/// Percentiles of a time, in nanoseconds.
+/// Latency percentiles, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub struct LatencyMetric {
@@ -104,7 +104,7 @@ impl LatencyMetric {
         }
     }
 
-    /// A sentence about the first percentile that is above the limit.
+    /// Returns a message about the first percentile that exceeds the threshold, if any.
     pub fn above(&self, limit_ns: u64) -> Option<String> {
         let all = [
             ("50", self.perc50),
@@ -124,9 +124,9 @@ impl LatencyMetric {
 pub struct SchedulingMetrics {
     pub framework_extension_point_duration: BTreeMap<String, LatencyMetric>,
     pub preemption_evaluation_latency: LatencyMetric,
-    /// From entering the queue to the binding.
+    /// Time from entering the scheduling queue to binding.
     pub e2e_scheduling_latency: LatencyMetric,
-    /// Time of the scheduling algorithm, without the binding.
+    /// Duration of the scheduling algorithm, excluding binding.
     pub scheduling_latency: LatencyMetric,
 }
 
@@ -160,7 +160,7 @@ pub struct SystemContainer {
     /// Name of the image without registry and tag.
     pub image: String,
     pub restart_count: u64,
-    /// Why the container ended the last time, if it did.
+    /// The container's last termination state, if any.
     pub last_restart_reason: String,
 }
 

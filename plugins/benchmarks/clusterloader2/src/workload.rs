@@ -1,4 +1,5 @@
-//! The workload for users without a test config. It is written as a test config, so that there is only one way to run.
+//! The built-in workload for runs without a test config. It is generated as a test config, so that both cases share one
+//! code path.
 
 use std::sync::Arc;
 
@@ -15,7 +16,7 @@ const POD_PATH: &str = "pod.yaml";
 /// Value of the label that selects the workload's pods.
 const GROUP: &str = "pod-startup-latency";
 
-/// Files of a test config that creates this workload, written as JSON, which is also YAML.
+/// Returns the files of a test config that creates this workload. They are written as JSON, which is valid YAML.
 pub fn files(workload: &Workload) -> Arc<ReadFile> {
     let config = literal(&test_config(workload).to_string());
     let pod = literal(&pod_template(workload).to_string());
@@ -26,7 +27,7 @@ pub fn files(workload: &Workload) -> Arc<ReadFile> {
     })
 }
 
-/// Escapes a text so that a template renders it unchanged.
+/// Escapes text so that a template renders it unchanged.
 fn literal(text: &str) -> String {
     text.replace("{{", "{{`{{`}}")
 }
@@ -54,7 +55,7 @@ fn test_config(workload: &Workload) -> Value {
     json!({
         "name": "pod-startup-latency",
         "namespace": {"number": namespaces},
-        // A burst of 1 gives an even pace, which all phases share.
+        // A burst of 1 gives even pacing, which all phases share.
         "tuningSets": [{"name": "rate", "globalQPSLoad": {"qps": workload.rate_per_second, "burst": 1}}],
         "steps": [
             {"name": "start", "measurements": [{

@@ -1,4 +1,4 @@
-//! Whole test configs, from files to a plan.
+//! Loads complete test configs from files and plans them.
 
 #![allow(clippy::unwrap_used, reason = "a failure here is a failed test")]
 
@@ -18,7 +18,7 @@ fn variables(value: Value) -> Map<String, Value> {
     value.as_object().cloned().unwrap()
 }
 
-/// The test config under `examples/`, with these variables.
+/// Loads the test config under `examples/` with these variables.
 fn example(overrides: Value) -> Test {
     let directory: PathBuf = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("../../../examples/workloads/clusterloader2")
@@ -34,12 +34,12 @@ fn example(overrides: Value) -> Test {
     Test::load(&sources, "config.yaml", "test-2wuaym").unwrap()
 }
 
-/// A test config given as text, beside other files.
+/// Loads a test config from text, with additional files.
 fn load(config: &str, files: &[(&str, &str)]) -> Result<Test, Failure> {
     load_without(&[], config, files)
 }
 
-/// The same without some steps.
+/// Like `load`, but skips the named steps.
 fn load_without(steps: &[&str], config: &str, files: &[(&str, &str)]) -> Result<Test, Failure> {
     let mut all: Vec<(String, String)> = vec![("dir/config.yaml".to_owned(), config.to_owned())];
     all.extend(
@@ -182,7 +182,7 @@ fn overrides_scale_the_introductory_test() {
     assert_eq!(deployment["spec"]["replicas"], 7);
 }
 
-/// Every tuning set, a module in a module, several documents, scaling up and down.
+/// Covers every tuning set, nested modules, multi-document templates, and scaling up and down.
 #[test]
 fn modules_bundles_and_all_tuning_sets() {
     let config = r#"
@@ -249,7 +249,7 @@ steps:
     assert_eq!(
         of("01] up: "),
         [
-            // Eight actions in bursts of two, and eight at two a second after a burst of four.
+            // Eight actions in bursts of two, and eight at two per second after a burst of four.
             "16 actions, the last one due after 30s",
             "create 8 ConfigMap in test-2wuaym-1",
             "create 8 ConfigMap in test-2wuaym-2",
@@ -384,7 +384,7 @@ fn unknown_keys_are_ignored_and_told_of() {
     );
 }
 
-/// An unsupported measurement must not keep the rest of the test from running.
+/// An unsupported measurement must not prevent the rest of the test from running.
 #[test]
 fn what_is_not_measured_here_is_left_out_and_said() {
     let config = "name: t\nchaosMonkey: {nodeFailure: {failureRate: 1}}\nsteps:\n- measurements:\n  \
@@ -457,7 +457,7 @@ fn steps_are_left_out_by_their_names() {
     assert!(load(&config, &files).is_err());
 }
 
-/// Identifiers of wrappers are empty in ClusterLoader2's JUnit report.
+/// In ClusterLoader2's JUnit report, an entry with `instances` has an empty identifier.
 #[test]
 fn entries_of_a_step_have_clusterloader2_s_names() {
     let test = load(

@@ -1,4 +1,4 @@
-//! The answer: who suffered, how much, for how long, and because of what.
+//! Draws the conclusion of a run: which loads were degraded, how much, for how long, and why.
 
 use causes::{Cause, MEASURED, Numbers, judge::judge};
 use kperf_sdk::benchmark::prelude::*;
@@ -16,7 +16,7 @@ const HALF_SECOND_NS: u64 = 500_000_000;
 struct Answer {
     name: String,
     suffering: Suffering,
-    /// A sentence for each limit that did not hold during the incident.
+    /// A message for each threshold that failed during the incident.
     missed: Vec<String>,
     before: Numbers,
     during: Numbers,
@@ -33,7 +33,7 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
     let answers: Vec<Answer> = answers.collect::<Result<_, _>>()?;
     let hurt = answers.iter().filter(|one| one.suffering.is_hurt());
     let worst = hurt.max_by(|a, b| a.suffering.factor().total_cmp(&b.suffering.factor()));
-    // Loads of the incident may be more than this machine can send; the answer rests on those that suffer.
+    // The loads of the incident may saturate the load generator, so the result is based on a quiet load only.
     let judged = worst.or(answers.first());
     if let (Some(one), [_, during, _]) = (judged, PARTS) {
         run::conclude_from(&format!("{} {during}", one.name));
@@ -57,7 +57,7 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
                 "no answer, as this machine was too busy to send in time: run this on one with free cores. {sentences}"
             )));
         }
-        // No number of an API server says how much its database may hold.
+        // The API server has no metric for the quota of its database, so check the error messages.
         let is_full = |why: &String| why.contains("database space exceeded");
         let cause = match course.undone.iter().any(is_full) {
             true => "the database of the API server, which is full: compact and defragment etcd, and disarm its alarm".to_owned(),
@@ -74,7 +74,8 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
     Ok(Verdict::passed_if(passed, sentences.join(". ")))
 }
 
-/// What a request pays for a webhook of the incident.
+/// Describes how much request latency each millisecond of webhook delay adds, if a webhook of the incident is the
+/// cause.
 fn each_millisecond(incident: &Incident, answer: &Answer, cause: &Cause) -> Option<String> {
     let Cause::Webhooks(_, Some(slow), None) = cause else {
         return None;
@@ -90,7 +91,8 @@ fn of_load(load: &Quiet, course: &Course) -> Result<Answer, Failure> {
     let name = &load.name;
     let parts = PARTS.map(|part| format!("{name} {part}"));
     let [before, during, _] = &parts;
-    // The incident waits for the servers' numbers, which may take seconds; the parts of the load do not.
+    // The start of the incident waits for a scrape of the server metrics, which may take seconds, but the phases of the
+    // load do not wait. So partition the intervals by timestamp.
     let is_before = |ns: u64| move |one: &run::Second| one.begin_ns + HALF_SECOND_NS < ns;
     let seconds = parts.iter().flat_map(|part| run::seconds(part));
     let (first, later): (Vec<_>, Vec<_>) = seconds.partition(is_before(course.begin_ns));
@@ -113,14 +115,14 @@ fn of_load(load: &Quiet, course: &Course) -> Result<Answer, Failure> {
     })
 }
 
-/// Limits are about the time of the incident.
+/// Returns a message for each threshold that failed in `phase`. Thresholds apply only during the incident.
 fn missed(part: &str, limits: &[String]) -> Result<Vec<String>, Failure> {
     let judged = judge(part, limits, &[], &Err(Failure::new("over", "")))?;
     let missed = judged.missed.into_iter();
     Ok(missed.map(|one| format!("{}: {one}", line(part))).collect())
 }
 
-/// What the load measured itself, and what the servers said of the same time.
+/// Combines the client-side metrics of a phase with the server metrics of the same period.
 fn numbers(part: &str, seconds: &[run::Second], servers: &Servers) -> Result<Numbers, Failure> {
     let own = judge(part, &[], &MEASURED, &Err(Failure::new("over", "")))?;
     let pairs = own.numbers.iter().zip(&servers.numbers);

@@ -1,4 +1,4 @@
-//! The course of a run: quiet loads all the time, the incident in the middle.
+//! Runs the timeline: the quiet loads run throughout, and the incident happens in the middle.
 
 use causes::{
     MEASURED,
@@ -16,29 +16,30 @@ use crate::{
 
 const SECOND_NS: u64 = 1_000_000_000;
 
-/// Names of the parts of a quiet load, as the report has them.
+/// The phase names of a quiet load, as they appear in the report.
 pub(crate) const PARTS: [&str; 3] = ["before", "during", "after"];
 
-/// Measurements that no load has.
+/// The timestamps and server metrics of a finished run.
 pub(crate) struct Course {
-    /// When the incident began.
+    /// When the incident started. All timestamps are in nanoseconds since the start of the run.
     pub(crate) begin_ns: u64,
-    /// When its loads and webhooks were told to end.
+    /// When the loads and webhook delays of the incident were signalled to stop.
     pub(crate) last_ns: u64,
-    /// When the incident was over, in nanoseconds from the start of the run.
+    /// When the incident was over, including the deletion of its objects.
     pub(crate) end_ns: u64,
     pub(crate) before: Servers,
     pub(crate) during: Servers,
-    /// Parts of the incident that did not happen.
+    /// A message for each part of the incident that failed or had no effect.
     pub(crate) undone: Vec<String>,
 }
 
-/// Numbers of the API servers, in the order of [`MEASURED`].
+/// The metrics of the API servers for one period.
 pub(crate) struct Servers {
     pub(crate) numbers: Vec<Option<f64>>,
-    /// By priority level, webhook and the like.
+    /// All server metrics, with labels such as the priority level or the webhook. `values` has only those in
+    /// [`METRIC_EXPRESSIONS`], in that order.
     pub(crate) measures: Vec<servers::Measure>,
-    /// Why they are missing.
+    /// The reason why the metrics could not be scraped.
     pub(crate) unread: Option<String>,
 }
 
@@ -53,11 +54,11 @@ impl Servers {
     }
 }
 
-/// Something under way that belongs to the incident.
+/// An active part of the incident, which must be stopped or deleted at the end.
 enum Running<'a> {
     Load(&'a str, load::Phase),
     Command(run::Program),
-    /// Objects that were created.
+    /// Created objects and their count.
     Objects(&'a Happening, u64),
 }
 
@@ -69,7 +70,8 @@ pub(crate) fn run(incident: &Incident, webhooks: &[Called<'_>]) -> Result<Course
     let begin_ns = run::now_ns();
     let reading = servers::Reading::start();
     wait_until("before the incident", begin_ns, times.before - 1)?;
-    // Creating the objects of an incident may take as long as the incident, so read the numbers first.
+    // Creating the objects of an incident may take as long as the incident itself, so scrape the baseline metrics
+    // first.
     let before = Servers::since(&reading)?;
     let reading = servers::Reading::start();
     wait_until("before the incident", begin_ns, times.before)?;
@@ -81,11 +83,11 @@ pub(crate) fn run(incident: &Incident, webhooks: &[Called<'_>]) -> Result<Course
     let running = begin(incident, &mut undone)?;
     wait_until(&incident.title, during_ns, times.during)?;
     let last_ns = run::now_ns();
-    // Loads end sooner if they do not have to wait for webhooks.
+    // Remove the webhook delays first, so that the loads stop sooner.
     let called = webhooks.iter().zip(calls);
     undone.extend(called.filter_map(|(webhook, calls)| webhook.speed_up(calls).err()));
     end(running, &mut undone)?;
-    // A busy server may take seconds to show its numbers, so read them only now.
+    // A busy server may take seconds to serve its metrics, so scrape them only after the incident has ended.
     let end_ns = run::now_ns();
     let during = Servers::since(&reading)?;
     let measured = times.before + times.during + times.after;
@@ -113,7 +115,7 @@ pub(crate) fn run(incident: &Incident, webhooks: &[Called<'_>]) -> Result<Course
     })
 }
 
-/// Fails if a load has had no answer yet: then the incident would say nothing about it.
+/// Fails if a quiet load has no usable baseline, because the impact of the incident could not be measured.
 fn check(load: &Quiet) -> Result<(), Failure> {
     let name = &load.name;
     let [before, ..] = PARTS;
@@ -137,14 +139,15 @@ fn check(load: &Quiet) -> Result<(), Failure> {
     Err(Failure::new("load", message))
 }
 
-/// Begins the incident. What does not succeed is added to `undone`.
+/// Starts the incident. Adds a message to `incomplete` for each part that fails.
 fn begin<'a>(
     incident: &'a Incident,
     undone: &mut Vec<String>,
 ) -> Result<Vec<Running<'a>>, Failure> {
     let seconds = incident.times.during;
     let mut happens: Vec<&Happening> = incident.happens.iter().collect();
-    // Loads connect before a command may stop the server. Creating objects takes as long as their rate says.
+    // Loads must connect before a command can stop the server. Objects come last, because creating them at their rate
+    // blocks.
     happens.sort_by_key(|one| match one.what {
         What::Webhook(_) | What::Load(_) => 0,
         What::Command(_) => 1,
@@ -159,7 +162,7 @@ fn begin<'a>(
                 let load = load::Phase::start(name, &profile.to_string(), 1)?;
                 running.push(Running::Load(name, load));
             }
-            // Webhooks are registered before the quiet loads begin.
+            // Webhooks are registered before the quiet loads start.
             What::Webhook(_) => {}
             What::Command(command) => {
                 running.push(Running::Command(run::Program::start(command, false)?));
@@ -167,7 +170,8 @@ fn begin<'a>(
             What::Objects(objects) => {
                 let count = objects.count(seconds);
                 let created = scene::create(name, objects, count)?;
-                // Elsewhere, an object that could not be created may be the user's. The clean-up deletes those of the run.
+                // Outside the incident's namespace, a failed create may mean that the user owns an object of that name,
+                // so do not delete by name. The final cleanup deletes the objects of the run.
                 let is_own = objects.manifest["metadata"]["namespace"] == *incident.namespace;
                 if created.failed == 0 || is_own {
                     running.push(Running::Objects(one, count));
@@ -220,7 +224,7 @@ fn end(running: Vec<Running<'_>>, undone: &mut Vec<String>) -> Result<(), Failur
     Ok(())
 }
 
-/// The profile of a quiet load, whose parts use the same connections.
+/// Builds the profile of a quiet load. Its three phases share the same connections.
 pub(crate) fn quiet(load: &Quiet, times: Times) -> Value {
     let seconds = [times.before, times.during, times.after];
     let specs = PARTS.iter().zip(seconds);
@@ -228,7 +232,7 @@ pub(crate) fn quiet(load: &Quiet, times: Times) -> Value {
     json!({"version": 1, "specs": specs.collect::<Vec<_>>()})
 }
 
-/// The profile of a load that is part of the incident.
+/// Builds the profile of a load that is part of the incident.
 pub(crate) fn incident_load(spec: &Map<String, Value>, times: Times) -> Value {
     json!({"version": 1, "specs": [part(spec, None, times.during)]})
 }
@@ -250,7 +254,7 @@ fn part(spec: &Map<String, Value>, name: Option<&str>, seconds: u64) -> Value {
     spec.into()
 }
 
-/// Waits for the rest of so many seconds after a moment.
+/// Waits until `seconds` after `start_ns`, and reports progress under `label`.
 fn wait_until(what: &str, begin_ns: u64, seconds: u64) -> Result<(), Failure> {
     let end_ns = begin_ns + seconds * SECOND_NS;
     loop {

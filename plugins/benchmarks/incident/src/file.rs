@@ -1,4 +1,4 @@
-//! The incident file and its keys.
+//! Parses and validates the incident file.
 
 use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
@@ -10,44 +10,46 @@ use crate::{
     webhook::Slow,
 };
 
-/// With fewer seconds before or during the incident, chance cannot be told from a change.
+/// Shorter periods have too few samples to distinguish a change from noise.
 const LEAST_SECONDS: u64 = 8;
 /// Keeps the sum of all periods, in nanoseconds, within a `u64`.
 const MAX_SECONDS: u64 = 365 * 24 * 3600;
-/// More may fill the database of a server, which holds 2 GiB by default.
+/// More data may fill the server's database, whose default quota is 2 GiB.
 const HARMLESS_BYTES: u64 = 256 << 20;
 
-/// An incident, and the loads that may suffer from it. `$name` stands for the value of a variable everywhere in the file.
+/// An incident, and the loads on which its impact is measured. `$name` is replaced by the value of a variable anywhere
+/// in the file.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("recognises" = [
     {"name": "incident", "keys": ["incident", "quiet"], "variables": "variables"},
 ]))]
 pub(crate) struct Config {
-    /// What happens, in a few words.
+    /// A short description of the incident.
     incident: String,
-    /// Values by name. `--set NAME=VALUE` replaces one.
+    /// Variables and their values. Override a value with `--set NAME=VALUE`.
     #[serde(default)]
     variables: Map<String, Value>,
-    /// How long to look before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
+    /// How long to measure before, during and after the incident, such as `{before: 15s, during: 20s, after: 30s}`.
     #[serde(default)]
     times: Option<Value>,
-    /// Objects that are there before: each with a `manifest`, and a `count`.
+    /// Objects to create before the measurement starts. Each entry has a `manifest` and a `count`.
     #[serde(default)]
     objects: Vec<Value>,
-    /// Loads that are sent all the time. Each has a `name`, `limits`, and the keys of a load profile's spec.
+    /// Loads that run before, during and after the incident to measure its impact. Each has a `name`, thresholds
+    /// (`limits`), and the keys of a load profile's spec.
     quiet: Vec<Value>,
-    /// The incident: loads as above, objects with a `rate` at which they are created, a `webhook` that gets slow, or a
-    /// `command`.
+    /// The parts of the incident. Each is a load, objects that are created at a `rate`, a `webhook` that becomes slow,
+    /// or a `command`.
     #[serde(default)]
     happens: Vec<Value>,
-    /// True if nobody needs the cluster afterwards. Only then may objects fill its database.
+    /// Confirms that the cluster is not needed after the run. Required if the objects may fill its database.
     #[serde(default)]
     disposable: Value,
 }
 
 impl Config {
-    /// Refuses variables that nothing uses, as `--set` makes one of a name that is misspelt.
+    /// Rejects unused variables, because a misspelt name in `--set` defines a new variable.
     fn check_variables(&self) -> Result<(), Failure> {
         let texts = json!([
             self.incident,
@@ -78,21 +80,21 @@ impl Config {
     }
 }
 
-/// The file with its variables filled in.
+/// A validated incident file with its variables substituted.
 #[derive(Clone, Debug)]
 pub(crate) struct Incident {
     pub(crate) title: String,
     pub(crate) times: Times,
-    /// The namespace that is made for it.
+    /// The namespace that is created for the run.
     pub(crate) namespace: String,
     pub(crate) objects: Vec<Objects>,
     pub(crate) quiet: Vec<Quiet>,
     pub(crate) happens: Vec<Happening>,
-    /// None if the file does not have the key.
+    /// `None` if the file does not set `disposable`.
     pub(crate) disposable: Option<bool>,
 }
 
-/// In seconds.
+/// The durations of the periods before, during and after the incident, in seconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Times {
     pub(crate) before: u64,
@@ -100,7 +102,7 @@ pub(crate) struct Times {
     pub(crate) after: u64,
 }
 
-/// A load that may suffer.
+/// A load that runs throughout, on which the impact of the incident is measured.
 #[derive(Clone, Debug)]
 pub(crate) struct Quiet {
     pub(crate) name: String,
@@ -119,7 +121,7 @@ pub(crate) enum What {
     Load(Map<String, Value>),
     Objects(Objects),
     Webhook(Slow),
-    /// A program of the user's machine and its arguments.
+    /// A program to run on the user's machine, followed by its arguments.
     Command(Vec<String>),
 }
 
@@ -177,7 +179,7 @@ impl Incident {
         Ok(incident)
     }
 
-    /// Refuses to fill the database of a cluster that is needed afterwards.
+    /// Rejects objects that may fill the database, unless the cluster is disposable.
     pub(crate) fn check_size(&self) -> Result<(), Failure> {
         let before = self.objects.iter().map(|objects| objects.bytes(0));
         let during = self.happens.iter().map(|one| match &one.what {
@@ -277,7 +279,7 @@ impl Times {
             let seconds = match value {
                 Value::Number(seconds) => seconds.as_u64(),
                 Value::String(text) => parse(text).ok().and_then(|ns| {
-                    // A part of a second is rounded up.
+                    // Round up to whole seconds.
                     Some(u64::try_from(ns).ok()?.div_ceil(1_000_000_000))
                 }),
                 _ => None,
@@ -356,7 +358,7 @@ fn named(key: &str, value: Value) -> Result<(String, Map<String, Value>), Failur
     Err(Failure::invalid_config(key, "needs a `name`"))
 }
 
-/// The host's reader of load profiles checks all other keys.
+/// Rejects `duration` and `total`. The host's load profile parser validates all other keys.
 fn load(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
     match ["duration", "total"]
         .iter()

@@ -1,18 +1,18 @@
-//! The benchmark `incident`: who suffers when something happens to an API server, how much, and because of what?
+//! The `incident` benchmark: measures the impact of an incident on other clients of an API server, and finds the cause.
 //!
 //! ```text
-//! file (keys and variables) → preflight → scene (objects) → course (quiet loads all the time, the incident in the middle)
-//! → suffering (before, during and after compared) → answer (with the cause)
+//! config (keys and variables) → preflight → provision (objects) → timeline (quiet loads throughout, the incident in the middle)
+//! → impact (compares before, during and after) → conclusion (with the cause)
 //! ```
 //!
-//! Input: a [`Config`]. Output: three phases for each quiet load, one for each load of the incident, and these metrics, with the
-//! load as a label where they are about one:
+//! The input is a [`Config`]. The output is three phases for each quiet load, one phase for each load of the incident,
+//! and the following metrics. Per-load metrics have a `load` label.
 //!
 //! | metric | unit | meaning |
 //! | --- | --- | --- |
-//! | `incident_begin`, `incident_end` | seconds | from the start of the run |
-//! | `incident_slowdown` | times | the median time during the incident, as a multiple of that before |
-//! | `incident_recovery` | seconds | from the end of the incident until the load was as before |
+//! | `incident_begin`, `incident_end` | seconds | time since the start of the run |
+//! | `incident_slowdown` | times | median latency during the incident, as a multiple of the baseline |
+//! | `incident_recovery` | seconds | time from the end of the incident until the load returned to its baseline |
 
 mod answer;
 mod course;
@@ -35,7 +35,7 @@ impl Benchmark for IncidentBenchmark {
     type Config = Config;
 
     fn wanted_grants() -> Vec<String> {
-        // Files may name objects of any kind, and users in whose names loads are sent.
+        // An incident file may create objects of any kind and send loads as any user.
         let grants = [
             "*:*.*",
             "*:*.rbac.authorization.k8s.io",
@@ -80,7 +80,7 @@ impl Benchmark for IncidentBenchmark {
 
 kperf_sdk::export_benchmark!(IncidentBenchmark);
 
-/// What would be done, a line each.
+/// Describes the planned steps for a dry run, one per line.
 fn plan(incident: &Incident) -> Vec<String> {
     let times = incident.times;
     let mut lines = Vec::new();

@@ -4,16 +4,16 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::variables::{ObjectValues, Variables};
 
-/// API servers read no larger requests.
+/// The request size limit of API servers.
 const MAX_PAYLOAD_BYTES: usize = 3 << 20;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Objects {
     /// The manifest of the first object.
     pub(crate) manifest: Value,
-    /// Without a number, as many as the rate allows during the incident; before it, one.
+    /// If unset: as many objects as the rate allows during the incident, or one object before it.
     count: Option<u64>,
-    /// Objects per second; none = as fast as the server accepts them.
+    /// Objects per second. `None` means as fast as the server accepts them.
     pub(crate) rate: Option<f64>,
     payload_bytes: usize,
     /// The entry as written. Each object is rendered from it.
@@ -28,7 +28,7 @@ struct Fields {
     _manifest: serde::de::IgnoredAny,
     count: Option<u64>,
     rate: Option<f64>,
-    /// Length of the text that `$payload` stands for.
+    /// The length of the text that replaces `$payload`.
     #[serde(default)]
     payload: u64,
 }
@@ -79,7 +79,7 @@ impl Objects {
         Ok(objects)
     }
 
-    /// The manifest of one object.
+    /// Renders the manifest of the object with the given index.
     pub(crate) fn render(&self, index: u64) -> Value {
         let object = ObjectValues {
             index,
@@ -91,7 +91,8 @@ impl Objects {
         manifest.ok().flatten().unwrap_or_default()
     }
 
-    /// `seconds` is the length of the incident, or 0 for objects that are created before it.
+    /// Returns the number of objects. `seconds` is the duration of the incident, or 0 for objects that are created
+    /// before it.
     pub(crate) fn count(&self, seconds: u64) -> u64 {
         let by_rate = || {
             self.rate
@@ -106,7 +107,7 @@ impl Objects {
         self.count(seconds).saturating_mul(each)
     }
 
-    /// True if all objects after the first would conflict with it.
+    /// Returns true if all objects would have the same name and namespace.
     pub(crate) fn has_duplicate_names(&self, seconds: u64) -> bool {
         let second = self.render(1);
         let is_same = |key: &str| self.manifest["metadata"][key] == second["metadata"][key];

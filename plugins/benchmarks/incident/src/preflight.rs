@@ -1,4 +1,4 @@
-//! Validates an incident before anything is created. A run, a dry run and `validate` all pass through here.
+//! Validates an incident before anything is created. Runs, dry runs and `validate` all use these checks.
 
 use std::net::Ipv6Addr;
 
@@ -12,7 +12,7 @@ use crate::{
 };
 
 pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure> {
-    // The command line of the real run may still provide what a dry run lacks.
+    // A dry run only warns, because the command line of the real run may still provide the missing setting.
     let reject_or_warn = |key: String, message: String| {
         if is_dry_run {
             findings::warning("dry-run", &format!("{key}: {message}"));
@@ -61,7 +61,7 @@ pub(crate) fn check(incident: &Incident, is_dry_run: bool) -> Result<(), Failure
         }
         result => result?,
     }
-    // A dry run may be against the simulator, which lacks the custom resources of the real cluster.
+    // A dry run may target the simulator, which lacks the custom resources of the real cluster.
     match unknown_kind(incident) {
         Some((key, message)) => reject_or_warn(key, message),
         None => Ok(()),
@@ -87,7 +87,7 @@ fn is_host_and_port(address: &str) -> bool {
     }
 }
 
-/// Turns the host's rejection into an error in the file, at `key`.
+/// Converts a validation failure from the host into a configuration error at `key`.
 fn in_key(key: &str) -> impl Fn(Failure) -> Failure {
     move |failure| match &*failure.code {
         "invalid" | "not-found" => Failure::invalid_config(key, failure.message),
@@ -103,7 +103,8 @@ fn check_names(key: &str, objects: &Objects, seconds: u64) -> Result<(), Failure
     Ok(())
 }
 
-/// The key and the error of the first kind that neither the server has nor the file defines.
+/// Returns the config key and an error message for the first kind that the server does not serve and the file does not
+/// define.
 fn unknown_kind(incident: &Incident) -> Option<(String, String)> {
     let before = incident.objects.iter().enumerate();
     let before = before.map(|(at, objects)| (format!("objects[{at}]"), objects));

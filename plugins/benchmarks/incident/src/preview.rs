@@ -7,7 +7,7 @@ use crate::{
     scene,
 };
 
-/// Deletions that are declared of one entry.
+/// The maximum number of deletions that are declared per entry.
 const MAX_DELETIONS: u64 = 1000;
 
 /// Must only be called in a dry run.
@@ -21,8 +21,8 @@ pub(crate) fn declare(incident: &Incident) {
         match &happening.what {
             What::Objects(objects) => {
                 operations.push(Operation::create(&objects.manifest));
-                // The incident ends with deletions by name, which also hit objects that existed before. Its own namespace
-                // is new, so one deletion there suffices to check the permission.
+                // The incident ends with deletions by name, which would also delete pre-existing objects. The
+                // incident's own namespace is new, so one deletion there is enough to check the permission.
                 let is_own = objects.manifest["metadata"]["namespace"] == *incident.namespace;
                 let max = if is_own { 1 } else { MAX_DELETIONS };
                 let count = objects.count(incident.times.during);

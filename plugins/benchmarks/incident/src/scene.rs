@@ -1,15 +1,15 @@
-//! Objects that a file names: created at a pace, and deleted again.
+//! Creates and deletes the objects of an incident file.
 
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::objects::Objects;
 
-/// Objects handed to the host in one call, and their bytes: the memory of a plugin is limited.
+/// The maximum number of objects and bytes passed to the host in one call, because plugin memory is limited.
 const CHUNK: u64 = 100;
 const CHUNK_BYTES: u64 = 8 << 20;
-/// Creations and deletions at once, where there is no rate.
+/// The concurrency of creates and deletes that have no rate.
 const IN_FLIGHT: u32 = 50;
-/// How often to look if a kind is served, and the pause between two looks.
+/// The number of polls, and their interval, while waiting for a kind to be served.
 const LOOKS: usize = 150;
 const LOOK_MS: u64 = 200;
 
@@ -22,7 +22,7 @@ pub(crate) fn create(name: &str, objects: &Objects, count: u64) -> Result<BulkOu
     change(&options, count, create)
 }
 
-/// Deletes what [`create`] has created, so that the incident is over.
+/// Deletes the objects that [`create`] created, which ends the incident.
 pub(crate) fn delete(name: &str, objects: &Objects, count: u64) -> Result<(), Failure> {
     let options = BulkOptions::unpaced(format!("{name}: delete"), IN_FLIGHT);
     change(&options, count, |index| deletion(objects, index)).map(|_| ())
@@ -46,7 +46,7 @@ pub(crate) fn probe_kind(manifest: &Value) -> Result<(), Failure> {
     cluster::list(&kind, &none).map(drop)
 }
 
-/// Waits for the kind of a manifest, which servers serve a moment after it was defined.
+/// Waits until the kind of a manifest is served, which happens shortly after its CRD is created.
 pub(crate) fn wait_served(manifest: &Value) -> Result<(), Failure> {
     for _ in 0..LOOKS {
         match probe_kind(manifest) {

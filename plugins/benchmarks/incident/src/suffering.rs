@@ -1,34 +1,34 @@
-//! Compares a load before, during and after an incident.
+//! Computes the impact of an incident on a load by comparing the periods before, during and after it.
 
 use kperf_sdk::benchmark::run::Second;
 
-/// A load is slower if its seconds differ by so many standard deviations of a rank sum.
+/// The Mann-Whitney z-score above which a latency increase is significant.
 const SURE: f64 = 2.5;
-/// Smaller changes hurt nobody.
+/// Smaller slowdowns have no practical impact.
 const LEAST_FACTOR: f64 = 1.2;
-/// A smaller share of failures may be an accident.
+/// A lower error ratio is treated as noise.
 const FAILED_SHARE: f64 = 0.001;
-/// A load is back to normal if so many seconds in a row are as before.
+/// A load has recovered when this many consecutive seconds are at the baseline.
 const CALM_SECONDS: usize = 3;
-/// The slowest second before the incident may be exceeded by this share afterwards.
+/// A second is at the baseline if its latency is at most this multiple of the slowest second before the incident.
 const NORMAL: f64 = 1.1;
 
-/// What the incident did to a load.
+/// The impact of the incident on one load.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Suffering {
-    /// Median times in seconds.
+    /// The median latency before the incident, in seconds. `during` is the median latency during it.
     pub(crate) before: f64,
     pub(crate) during: f64,
-    /// True if the difference is no chance.
+    /// Whether the latency increase is significant.
     pub(crate) is_slower: bool,
-    /// Share of the requests that failed during the incident, if it has grown.
+    /// The ratio of requests that failed during the incident, or 0 if the ratio did not clearly increase.
     pub(crate) failed: f64,
-    /// Seconds from the end of the incident; none if the load was not back to normal at its end.
+    /// Seconds from the end of the incident until recovery. `None` if the load had not recovered when it ended.
     pub(crate) back_after: Option<f64>,
 }
 
 impl Suffering {
-    /// Fails if a part has no answers in time.
+    /// Returns `None` if there is no baseline, because no response was received before the incident.
     pub(crate) fn of(
         before: &[Second],
         during: &[Second],
@@ -37,7 +37,8 @@ impl Suffering {
     ) -> Option<Self> {
         let (was, is) = (times(before), times(during));
         let (median_before, median_during) = (median(&was)?, median(&is).unwrap_or(f64::INFINITY));
-        // Loads of few requests have seconds without an answer at all times, so either comparison may tell.
+        // A low-rate load has seconds without responses even when healthy, so compare both with and without those
+        // seconds.
         let deviations = deviations(&was, &is).max(deviations(&waits(before), &waits(during)));
         let failed = failed_share(during);
         let has_grown = failed > FAILED_SHARE && failed > 2.0 * failed_share(before);
@@ -59,7 +60,7 @@ impl Suffering {
     }
 }
 
-/// The median times of seconds with answers.
+/// Returns the median latency of each second that has responses.
 fn times(seconds: &[Second]) -> Vec<f64> {
     let answered = seconds.iter().filter(|second| second.response_p50_ns > 0);
     answered
@@ -67,7 +68,7 @@ fn times(seconds: &[Second]) -> Vec<f64> {
         .collect()
 }
 
-/// As [`times`], but a second without an answer is slower than any other.
+/// Like [`latencies`], but a second without responses has infinite latency.
 fn waits(seconds: &[Second]) -> Vec<f64> {
     let times = seconds.iter().map(|second| match second.response_p50_ns {
         0 => f64::INFINITY,
@@ -91,7 +92,7 @@ fn median(values: &[f64]) -> Option<f64> {
     sorted.get(sorted.len() / 2).copied()
 }
 
-/// How many standard deviations the rank sum of `after` lies above that of equal samples (Mann and Whitney).
+/// Returns the z-score of the Mann-Whitney U test. It is positive if `after` tends to be larger than `before`.
 fn deviations(before: &[f64], after: &[f64]) -> f64 {
     let pairs = after
         .iter()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use kperf_sdk::benchmark::prelude::*;
 use serde_json::Map;
 
-/// Variables that every file has.
+/// Variables that are defined in every file.
 const BUILT_IN: [&str; 4] = ["index", "namespace", "payload", "run"];
 
 #[derive(Clone, Debug)]
@@ -33,8 +33,8 @@ impl Variables {
         Self { values }
     }
 
-    /// A string that consists of one variable becomes its value, of whatever type. Without `object`, `$index` and `$payload`
-    /// stay as they are.
+    /// Substitutes variables in `value`. A string that consists of a single variable takes the type of that variable's
+    /// value. Without `object`, `$index` and `$payload` are left unchanged.
     pub(crate) fn substitute(
         &self,
         value: &Value,
@@ -53,7 +53,8 @@ impl Variables {
                 .map(|item| self.substitute(item, object))
                 .collect::<Result<_, _>>()?,
             Value::Object(map) => {
-                // Keys such as `$patch` and `$ref` have a meaning in Kubernetes, so an undefined name is no error in a key.
+                // Keys such as `$patch` and `$ref` have a meaning in Kubernetes, so an undefined name in a key is not
+                // an error.
                 let lookup = |name| {
                     let value = self.get(name, object);
                     Ok(value.unwrap_or_else(|| format!("${name}").into()))
@@ -149,7 +150,7 @@ fn join<'a>(
     Ok(joined)
 }
 
-/// A string without quotes, and any other value as JSON.
+/// Formats a string without quotes, and any other value as JSON.
 pub(crate) fn to_text(value: Value) -> String {
     match value {
         Value::String(text) => text,

@@ -1,4 +1,4 @@
-//! Webhooks of an incident: called all the time, and slow while it happens.
+//! The webhooks of an incident. API servers call them throughout the run, and they are slow only during the incident.
 
 use kperf_formats::go_duration::parse;
 use kperf_sdk::benchmark::prelude::*;
@@ -6,31 +6,32 @@ use serde::{Deserializer, de::Error as _};
 
 use crate::file::{Happening, What};
 
-/// API servers wait for a webhook for 30 s at most.
+/// Stays below the maximum webhook timeout of API servers, which is 30 s.
 const MOST_MS: u64 = 25_000;
-/// An API server learns of a webhook within a second, unless it is very busy.
+/// An API server picks up a new webhook within a second, unless it is very busy.
 const LEARNT_WITHIN_NS: u64 = 20_000_000_000;
 const PAUSE_MS: u64 = 200;
-/// Label of objects about which an API server has to ask the webhook, whatever else it asks about.
+/// The label of probe objects, which always trigger a webhook call regardless of the configured resources.
 const TRIED: &str = "incident-webhook";
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Slow {
-    /// Time of each call during the incident.
+    /// The delay of each call during the incident.
     #[serde(rename = "delay", deserialize_with = "milliseconds")]
     pub(crate) delay_ms: u64,
-    /// Resources of the incident's namespace whose changes it is asked about, such as `deployments.apps`.
+    /// The resources in the incident's namespace whose changes call the webhook, such as `deployments.apps`.
     #[serde(default)]
     pub(crate) resources: Vec<String>,
-    /// A definition of custom resources that it converts, such as `widgets.example.com`.
+    /// The name of a CRD whose custom resources the webhook converts, such as `widgets.example.com`.
     pub(crate) converts: Option<String>,
-    /// Where API servers reach this machine; empty = the address from which this machine reaches them.
+    /// The address at which API servers reach this machine. If empty, the local address from which this machine reaches
+    /// them.
     #[serde(default)]
     pub(crate) address: String,
 }
 
-/// A webhook that API servers call.
+/// A running webhook that is registered with the API servers.
 pub(crate) struct Called<'a> {
     name: &'a str,
     slow: &'a Slow,
@@ -44,7 +45,7 @@ fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
         .ok_or_else(|| D::Error::custom("`delay` has to be a time from 1ms to 25s"))
 }
 
-/// The time of the incident's webhook that API servers know by this name.
+/// Returns the configured delay of the webhook that API servers report as `name`.
 pub(crate) fn delay_ms(happens: &[Happening], name: &str) -> Option<u64> {
     happens.iter().find_map(|one| match &one.what {
         What::Webhook(slow) => {
@@ -55,7 +56,7 @@ pub(crate) fn delay_ms(happens: &[Happening], name: &str) -> Option<u64> {
     })
 }
 
-/// API servers want domain names for webhooks.
+/// Converts `name` to a domain name, as API servers require for webhooks.
 fn domain(name: &str) -> String {
     let letters = name.chars().map(|c| match c.is_ascii_alphanumeric() {
         true => c.to_ascii_lowercase(),
@@ -68,7 +69,7 @@ fn domain(name: &str) -> String {
     }
 }
 
-/// Has API servers call the webhooks of the incident, which answer at once until it happens.
+/// Starts and registers the webhooks of the incident. They respond without delay until the incident starts.
 pub(crate) fn register<'a>(
     happens: &'a [Happening],
     namespace: &str,
@@ -122,9 +123,10 @@ impl Called<'_> {
         Err(Failure::new("unreachable", message))
     }
 
-    /// Asks about changes in one namespace alone, and lets them pass if there is no answer.
+    /// Builds a webhook configuration that matches changes in `namespace` only, and admits them if the webhook does not
+    /// respond.
     fn configuration(&self, name: &str, namespace: &str, client: &Value) -> Value {
-        // A selector of namespaces exempts no objects without one.
+        // A namespace selector does not exclude cluster-scoped objects, so restrict the scope of the rule.
         let rule = |resource: &str| {
             let (plural, group) = resource.split_once('.').unwrap_or((resource, ""));
             json!({"apiGroups": [group], "apiVersions": ["*"], "operations": ["*"], "resources": [plural], "scope": "Namespaced"})
@@ -161,13 +163,13 @@ impl Called<'_> {
         })
     }
 
-    /// Returns the number of calls until now.
+    /// Enables the delay. Returns the number of calls so far.
     pub(crate) fn slow_down(&self) -> u64 {
         self.webhook.delay(self.slow.delay_ms);
         self.webhook.calls()
     }
 
-    /// Ends the incident. Fails with a sentence if there was no call since `calls`.
+    /// Disables the delay. Fails with a message if the webhook has received no calls beyond `calls_before`.
     pub(crate) fn speed_up(&self, calls: u64) -> Result<(), String> {
         self.webhook.delay(0);
         if self.webhook.calls() > calls {

@@ -1,4 +1,4 @@
-//! Sets of ConfigMaps, named and labelled as kperf's `data configmap` does.
+//! Creates sets of ConfigMaps with the same names and labels as kperf's `data configmap`.
 
 use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::random::Random;
@@ -6,17 +6,17 @@ use kperf_sdk::random::Random;
 #[derive(Clone, Copy, Debug)]
 pub struct SetShape<'a> {
     pub namespace: &'a str,
-    /// Objects are `runkperf-cm-<name>-<i>`.
+    /// The objects are named `runkperf-cm-<name>-<i>`.
     pub name: &'a str,
     pub total: u32,
     /// Bytes of data in each ConfigMap.
     pub size: u32,
-    /// Number of ConfigMaps to create at once.
+    /// Number of ConfigMaps to create concurrently.
     pub group_size: u32,
 }
 
 impl SetShape<'_> {
-    /// Prefix of the names; `-<i>` follows.
+    /// Returns the name prefix, to which `-<i>` is appended.
     pub fn prefix(&self) -> String {
         format!("runkperf-cm-{}", self.name)
     }
@@ -43,7 +43,7 @@ impl SetShape<'_> {
         })
     }
 
-    /// Creates the ConfigMaps, `group_size` at once.
+    /// Creates the ConfigMaps with a concurrency of `group_size`.
     pub fn create(&self, seed: u64) -> Result<(), Failure> {
         let mut random = Random::new(seed);
         let options = BulkOptions::unpaced("create ConfigMaps", self.group_size.clamp(1, 200))

@@ -1,21 +1,22 @@
-//! How a scenario ends: together with its load.
+//! Waits for the load of a scenario to end, and decides the result.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// Pause between two checks whether the load has ended, for work beside the load.
+/// The interval at which a background workload polls whether the load has ended.
 pub const LOOK_MS: u64 = 250;
 
-/// Result of the work that a scenario does while its load runs.
+/// The outcome of the background workload that a scenario runs concurrently with its load.
 #[derive(Debug)]
 pub enum Work {
-    /// The work went on until the load ended; a sentence about the work.
+    /// The workload ran until the load ended. Contains a summary, which may be empty.
     Done(String),
-    /// The work failed, and the load went on without it.
+    /// The workload failed, and the load continued without it.
     Failed(Failure),
 }
 
 impl Work {
-    /// Keeps a failure for the verdict, unless the run is being stopped: that ends everything.
+    /// Records a failure for the final result. An interruption or a denial is returned as an error instead, which
+    /// aborts the run.
     pub fn of(result: Result<String, Failure>) -> Result<Self, Failure> {
         match result {
             Ok(text) => Ok(Self::Done(text)),
@@ -27,7 +28,7 @@ impl Work {
     }
 }
 
-/// Waits for the load, and returns a verdict on load and work.
+/// Waits for the load to end, and returns the combined result of the load and the workload.
 pub fn wait(phase: &load::Phase, work: Work) -> Result<Verdict, Failure> {
     let outcome = phase.wait()?;
     if !outcome.is_completed() {

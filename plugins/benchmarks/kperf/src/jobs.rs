@@ -7,12 +7,12 @@ use crate::{
     pool::pod_spec,
 };
 
-/// Pause between the end of a Job and the start of the next, as in kperf.
+/// The pause between the end of one Job and the start of the next, as in kperf.
 const PAUSE_MS: u64 = 5_000;
-/// Time limit for a Job to complete or to be deleted, as in kperf.
+/// The timeout for a Job to complete or to be deleted, as in kperf.
 const PATIENCE_MS: u64 = 15 * 60 * 1_000;
 
-/// A Job whose pods end by themselves.
+/// The parameters of a Job whose pods run to completion.
 #[derive(Clone, Copy, Debug)]
 pub struct JobShape<'a> {
     pub namespace: &'a str,
@@ -20,9 +20,9 @@ pub struct JobShape<'a> {
     /// Number of pods that must succeed.
     pub pods: u32,
     pub parallelism: u32,
-    /// Name of the pool whose nodes run the pods.
+    /// The name of the node pool that runs the pods.
     pub pool: &'a str,
-    /// Seconds until a finished Job is deleted; `None` = never.
+    /// Seconds until a finished Job is deleted. `None` means never.
     pub ttl_seconds: Option<u32>,
 }
 
@@ -54,7 +54,7 @@ pub fn kind() -> Kind {
     Kind::new("batch/v1", "Job")
 }
 
-/// Follows the Jobs of a namespace from creation to deletion.
+/// Starts a tracker for the Jobs in a namespace, from creation to deletion.
 pub fn track(namespace: &str) -> Result<Tracker, Failure> {
     Tracker::start(
         &TrackerOptions::new("jobs", kind(), Scope::namespace(namespace))
@@ -68,7 +68,7 @@ pub fn track(namespace: &str) -> Result<Tracker, Failure> {
     )
 }
 
-/// Creates the Job, waits until it is complete, deletes it and begins anew, until the load has ended.
+/// Repeatedly creates the Job, waits for it to complete and deletes it, until the load has ended.
 pub fn repeat(phase: &load::Phase, job: &JobShape<'_>) -> Result<Work, Failure> {
     Work::of(rounds(phase, job))
 }
@@ -106,7 +106,7 @@ fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
     ))
 }
 
-/// True if this many Jobs reached the milestone before the load ended.
+/// Waits until `count` Jobs have reached the milestone. Returns false if the load ends first.
 pub fn reached(
     phase: &load::Phase,
     tracker: &Tracker,

@@ -1,13 +1,12 @@
-//! kperf's scenarios. Each is a benchmark of its own in `scenarios/`; the other files are what they have in common.
+//! kperf's scenarios. Each is a separate benchmark in `scenarios/`; the other modules contain their shared code.
 //!
-//! A scenario describes itself ([`describe`](run::describe)), prepares the cluster ([`pool`], namespaces, objects),
-//! starts the load ([`profile`]) and does its own work meanwhile (for example [`jobs`]) until the load has ended
-//! ([`end`]). The host deletes everything afterwards.
+//! A scenario describes itself ([`describe`](run::describe)), prepares the cluster ([`node_pool`], namespaces,
+//! objects), starts the load ([`profile`]) and runs a background workload (for example [`jobs`]) until the load has
+//! ended ([`conclusion`]). The host deletes all objects afterwards.
 //!
-//! The load is kperf's: the same requests in the same mix at the same rate, so that keys and numbers can be compared.
-//! kperf's errors are corrected in all scenarios: pods go to the scenario's own virtual nodes and nowhere else,
-//! descriptions match what is done, nothing is left in the cluster, and a name that is already taken is an error rather
-//! than a panic.
+//! The load matches kperf's: the same requests in the same mix at the same rate, so that results are comparable. All
+//! scenarios fix these defects of kperf: pods are scheduled only on the scenario's own virtual nodes, descriptions
+//! match the actual workload, no objects are left in the cluster, and a name conflict is an error rather than a panic.
 
 pub mod config_maps;
 pub mod end;
@@ -22,21 +21,21 @@ use kperf_sdk::benchmark::prelude::*;
 use kperf_sdk::serde::de::DeserializeOwned;
 use plugin_family::benchmark::{self, Benchmarks};
 
-/// Size and duration of the load.
+/// The size and duration of the load.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", rename_all = "camelCase", default)]
 pub struct Load {
-    /// Number of requests of each runner. If this and `duration` are absent or 0, as many as kperf sends.
+    /// Number of requests per runner. If both `total` and `duration` are unset or 0, defaults to kperf's total.
     pub total: Option<u64>,
-    /// How long to send, in seconds, if there is no total. 0 means absent.
+    /// Duration of the load in seconds, used if `total` is unset. 0 means unset.
     pub duration: Option<u64>,
-    /// Requests a second of each runner; 0 = each client sends its next request as soon as it has an answer. If absent,
-    /// kperf's rate.
+    /// Requests per second per runner. 0 means closed loop: each client sends its next request as soon as it receives a
+    /// response. Defaults to kperf's rate.
     #[schemars(range(min = 0))]
     pub rate: Option<f64>,
-    /// Format of the answers to ask for.
+    /// Content type to request for responses.
     pub content_type: ContentType,
-    /// How many runners send. Each of them sends the whole load. If absent, kperf's number.
+    /// Number of runners. Each runner sends the whole load. Defaults to kperf's runner count.
     #[schemars(range(min = 1, max = 1000))]
     pub runners: Option<u32>,
 }
@@ -78,13 +77,13 @@ pub(crate) trait Scenario: 'static {
 
     const GRANTS: &'static [&'static str];
 
-    /// Describes environment and workload; also the output of a dry run.
+    /// Describes the environment and the workload. A dry run prints this description.
     fn describe(config: &Self::Config) -> Result<String, Failure>;
 
     fn run(context: &RunContext, config: &Self::Config) -> Result<Verdict, Failure>;
 }
 
-/// Makes a benchmark of a scenario.
+/// Adapts a [`Scenario`] to the [`Benchmark`] trait.
 struct Of<S>(PhantomData<S>);
 
 impl<S: Scenario> Benchmark for Of<S> {

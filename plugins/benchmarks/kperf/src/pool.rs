@@ -1,21 +1,21 @@
-//! Virtual nodes of a scenario, and pods for them.
+//! The virtual node pool of a scenario, and the spec of the pods that run on it.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// The shape of the virtual nodes.
+/// The number and capacity of the virtual nodes.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde", rename_all = "camelCase", default)]
 pub struct NodeShape {
-    /// How many virtual nodes. If absent, as many as the scenario's name says.
+    /// Number of virtual nodes. Defaults to the number in the scenario's name.
     #[schemars(range(min = 1, max = 100_000))]
     pub nodes: Option<u32>,
-    /// CPUs of each node.
+    /// CPU cores per node.
     #[schemars(range(min = 1))]
     pub cpu: u32,
-    /// Memory of each node, in GiB.
+    /// Memory per node, in GiB.
     #[schemars(range(min = 1))]
     pub memory: u32,
-    /// Maximum number of pods on each node.
+    /// Maximum number of pods per node.
     #[schemars(range(min = 1))]
     pub max_pods: u32,
 }
@@ -34,7 +34,7 @@ impl Default for NodeShape {
 /// The namespace of kwok's own pods, which simulate the virtual nodes.
 pub const KWOK_NAMESPACE: &str = "virtualnodes-kperf-io";
 
-/// Label of every virtual node, with the name of its pool as value.
+/// The label on every virtual node whose value is the name of the node's pool.
 const POOL_LABEL: &str = "alpha.kperf.io/nodepool";
 
 impl NodeShape {
@@ -51,7 +51,7 @@ impl NodeShape {
     }
 }
 
-/// Spec of a pod for the virtual nodes of this pool, which run no programs.
+/// Returns the spec of a pod that is scheduled on the virtual nodes of `pool`. Virtual nodes do not run containers.
 pub fn pod_spec(pool: &str) -> Value {
     json!({
         "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {

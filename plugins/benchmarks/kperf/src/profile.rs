@@ -1,13 +1,13 @@
-//! Load profiles with every key that kperf writes, so that the `loadSpec` in results looks like kperf's.
+//! Builds load profiles with every key that kperf writes, so that the `loadSpec` in results matches kperf's.
 
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Load, pool::KWOK_NAMESPACE};
 
-/// Rate, connections and clients of each runner.
+/// The rate, connections and clients per runner.
 #[derive(Clone, Copy, Debug)]
 pub struct Size {
-    /// Requests a second.
+    /// Requests per second.
     pub rate: u32,
     pub conns: u32,
     pub clients: u32,
@@ -19,23 +19,23 @@ pub type Resource = (&'static str, &'static str, &'static str);
 pub const PODS: Resource = ("", "v1", "pods");
 pub const CONFIG_MAPS: Resource = ("", "v1", "configmaps");
 
-/// Selects the objects of a list.
+/// The namespace, page size and selectors of a LIST request.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Of<'a> {
-    /// Namespace; empty = all.
+    /// Empty means all namespaces.
     pub namespace: &'a str,
-    /// Objects in a page; 0 = all at once.
+    /// The page size. 0 disables pagination.
     pub limit: u32,
     pub selector: &'a str,
     pub field_selector: &'a str,
 }
 
-/// A list from the watch cache.
+/// A LIST that is served from the watch cache.
 pub fn stale_list(shares: u32, resource: Resource, of: Of<'_>) -> Value {
     json!({"shares": shares, "staleList": list(resource, of)})
 }
 
-/// A list from etcd; one page of it.
+/// A LIST of one page that is served from etcd.
 pub fn quorum_list(shares: u32, resource: Resource, of: Of<'_>) -> Value {
     json!({"shares": shares, "quorumList": list(resource, of)})
 }
@@ -47,7 +47,7 @@ fn list((group, version, resource): Resource, of: Of<'_>) -> Value {
     })
 }
 
-/// An object from the watch cache.
+/// A GET that is served from the watch cache.
 pub fn stale_get(shares: u32, resource: Resource, namespace: &str, name: &str) -> Value {
     let (group, version, resource) = resource;
     json!({"shares": shares, "staleGet": {
@@ -56,7 +56,7 @@ pub fn stale_get(shares: u32, resource: Resource, namespace: &str, name: &str) -
     }})
 }
 
-/// The mix of the scenarios with one Job: lists of all pods, and of all events.
+/// The request mix of the single-Job scenarios: cluster-wide LISTs of pods and events.
 pub fn lists_of_everything() -> Vec<Value> {
     let page = Of {
         limit: 1000,
@@ -69,7 +69,7 @@ pub fn lists_of_everything() -> Vec<Value> {
     ]
 }
 
-/// The mix of the scenarios that read single objects: of a Job, its namespace, and the pool of its nodes.
+/// The request mix of the read scenarios: GETs and LISTs of a Job, its namespace and its node pool.
 pub fn reads(namespace: &str, pool: &str, nodes: u32, job: &str) -> Vec<Value> {
     const JOBS: Resource = ("batch", "v1", "jobs");
     const NODES: Resource = ("", "v1", "nodes");
@@ -78,7 +78,7 @@ pub fn reads(namespace: &str, pool: &str, nodes: u32, job: &str) -> Vec<Value> {
         namespace,
         ..Of::default()
     };
-    // As in kperf, the fourth node; the last one if there are fewer.
+    // Read the fourth node as kperf does, or the last node if there are fewer.
     let node = format!("{pool}-{}", nodes.saturating_sub(1).min(3));
     vec![
         stale_list(10, PODS, pods),
@@ -92,7 +92,7 @@ pub fn reads(namespace: &str, pool: &str, nodes: u32, job: &str) -> Vec<Value> {
     ]
 }
 
-/// Grants for [`reads`] and for virtual nodes.
+/// The grants for [`read_mix`] and for virtual nodes.
 pub const GRANTS_OF_READS: &[&str] = &[
     "create:nodes",
     "get:pods@virtualnodes-kperf-io",
@@ -101,9 +101,10 @@ pub const GRANTS_OF_READS: &[&str] = &[
     "list:namespaces",
 ];
 
-/// One spec. `load` decides whether it ends by total or by duration; `total` is kperf's number of requests.
+/// Builds a spec that ends after the total or the duration in `load`. If neither is set, it ends after `default_total`
+/// requests.
 pub fn spec(load: &Load, size: Size, total: u64, requests: Vec<Value>) -> Value {
-    // As in kperf, 0 means absent.
+    // As in kperf, 0 means unset.
     let given = |number: Option<u64>| number.filter(|number| *number > 0);
     let (total, duration) = match (given(load.total), given(load.duration)) {
         (None, Some(duration)) => (0, duration),
@@ -112,7 +113,7 @@ pub fn spec(load: &Load, size: Size, total: u64, requests: Vec<Value>) -> Value 
     spec_of(load, size, total, duration, requests)
 }
 
-/// One spec that ends after `total` requests or `duration` seconds.
+/// Builds a spec that ends after `total` requests or `duration` seconds.
 pub fn spec_of(load: &Load, size: Size, total: u64, duration: u64, requests: Vec<Value>) -> Value {
     let rate = load.rate.map_or_else(|| size.rate.into(), Value::from);
     json!({

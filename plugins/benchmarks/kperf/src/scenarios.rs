@@ -1,4 +1,4 @@
-//! Each scenario has its own file; those that differ only in numbers share one.
+//! One module per scenario. Scenarios that differ only in their parameters share a module.
 
 pub(crate) mod cilium_cr_list;
 pub(crate) mod list_configmaps;

@@ -1,4 +1,4 @@
-//! What runs beside a job: hooks, which are commands at certain moments, and clients that watch objects.
+//! Hooks (commands that run at fixed points of a job) and watchers (clients that watch objects while a job runs).
 
 use std::collections::BTreeSet;
 
@@ -14,22 +14,23 @@ use crate::{
 
 /// API servers allow about 100 streams on a connection.
 const STREAMS_PER_CONNECTION: u32 = 50;
-/// Servers end a watch after half an hour or more.
+/// API servers close a watch after 30 minutes or more.
 const HOLD_SECONDS: u32 = 1800;
-/// Watches that each client begins at most, one after another: servers refuse one of an unknown kind at once.
+/// Maximum number of consecutive watches per client. The server rejects a watch of an unknown kind immediately.
 const WATCHES_PER_CLIENT: u32 = 100;
 
 #[derive(Default)]
 pub(crate) struct Hooks {
-    /// Commands that run in the background, each with its text in the file.
+    /// Running background commands, each with its command line.
     background: Vec<(String, run::Program)>,
-    /// Programs that the user did not allow, to report each only once.
+    /// Programs that the user did not allow. Each is reported only once.
     denied: BTreeSet<String>,
 }
 
 impl Hooks {
-    /// Runs the hooks of one moment, background commands first. A command that fails, or that the user did not allow, is a
-    /// problem: the job did less than its file says. After a failure the others of this moment do not run, as in kube-burner.
+    /// Runs the hooks of one stage, background commands first. A command that fails or is not allowed counts as a
+    /// problem, because the job then does less than configured. As in kube-burner, a failure skips the remaining hooks
+    /// of the stage.
     pub(crate) fn run(
         &mut self,
         work: Work<'_>,
@@ -96,12 +97,12 @@ fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Resul
     Ok(true)
 }
 
-/// Clients that watch while a job runs, each with the kind that it watches.
+/// The watch phases that run during a job, each with the kind that it watches.
 pub(crate) struct Watchers(Vec<(String, load::Phase)>);
 
 impl Watchers {
-    /// Does what kube-burner's informers do: each client lists at the job's pace, and then watches for changes. Returns when
-    /// all lists are answered.
+    /// Mimics kube-burner's informers: each client lists at the job's rate limit and then watches for changes. Returns
+    /// when all lists have completed.
     pub(crate) fn start(job: &Job, start_unix_us: u64) -> Result<Self, Failure> {
         let specs = lists(job);
         if specs.is_empty() {
@@ -113,7 +114,7 @@ impl Watchers {
         let version = recent_version(start_unix_us);
         let wanted = job.watchers.iter().filter(|watcher| watcher.replicas > 0);
         let started = wanted.map(|watcher| {
-            // Clusters may keep events in an etcd of their own, with other versions.
+            // A cluster may store events in a separate etcd, which has its own resource versions.
             let version = version.as_ref().filter(|_| watcher.kind != "Event");
             let watches = profile(&[watches(job, watcher, version)]);
             let phase = load::Phase::start("watch", &watches, 1)?;
@@ -145,7 +146,7 @@ fn profile(specs: &[Value]) -> String {
     json!({"version": 1, "specs": specs}).to_string()
 }
 
-/// One request for each client.
+/// Builds a load spec that sends one request per client.
 fn spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
     let api_version = match &*watcher.api_version {
         "" => "v1",
@@ -155,7 +156,7 @@ fn spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
         api_version: api_version.to_owned(),
         kind: watcher.kind.clone(),
     });
-    // The requests for an unknown kind fail, and a warning says so.
+    // Requests for an unknown kind fail, which causes a warning.
     let resource = served.map_or_else(|| watcher.kind.to_lowercase(), |served| served.name);
     let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     let selector = watcher.label_selector.iter();
@@ -176,7 +177,7 @@ fn spec(watcher: &Watcher, plugin: &str, clients: u32) -> Value {
     })
 }
 
-/// As many lists at once as the job's burst has, then the others at its pace.
+/// Load specs for the initial lists: up to `burst` lists are sent at once, and the remainder at the job's QPS.
 fn lists(job: &Job) -> Vec<Value> {
     let mut burst = u32::try_from(job.at_once()).unwrap_or(u32::MAX);
     let mut specs = Vec::new();
@@ -189,7 +190,7 @@ fn lists(job: &Job) -> Vec<Value> {
             specs.extend((clients > 0).then_some(spec));
         }
     }
-    // A load keeps the connections of its first part.
+    // A load reuses the connections of its first spec, so every spec needs the maximum.
     let most = specs.iter().filter_map(|spec| spec["conns"].as_u64()).max();
     for spec in &mut specs {
         spec["conns"] = most.into();
@@ -197,8 +198,8 @@ fn lists(job: &Job) -> Vec<Value> {
     specs
 }
 
-/// The first watch of each client begins after a version of the cluster. Later ones, and all without a version, first get
-/// all objects again.
+/// The first watch of each client starts from `version`. Later watches, and all watches if there is no version, first
+/// receive all existing objects again.
 fn watches(job: &Job, watcher: &Watcher, version: Option<&String>) -> Value {
     let mut spec = spec(watcher, "watch", watcher.replicas);
     spec["name"] = format!("{} beside {}", watcher.kind, job.name).into();
@@ -212,7 +213,7 @@ fn watches(job: &Job, watcher: &Watcher, version: Option<&String>) -> Value {
     spec
 }
 
-/// A version of the cluster that is at most a minute old: control planes renew their leases every few seconds.
+/// Returns a resource version that is at most a minute old. Control planes renew their leases every few seconds.
 fn recent_version(start_unix_us: u64) -> Option<String> {
     let now_s = (start_unix_us + run::now_ns() / 1000) / 1_000_000;
     let minute_ago = rfc3339::to_the_second(u128::from(now_s.saturating_sub(60)));

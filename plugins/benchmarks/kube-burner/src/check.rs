@@ -1,4 +1,4 @@
-//! Refuses what kube-burner refuses, and what would do something else than the file says.
+//! Rejects configurations that kube-burner rejects, and those that would not behave as written.
 
 use kperf_sdk::Failure;
 use workload::invalid;
@@ -87,7 +87,7 @@ fn check_job(place: &str, job: &Job) -> Result<(), Failure> {
 }
 
 fn check_object(place: &str, job: &Job, object: &Object) -> Result<(), Failure> {
-    // An empty selector finds all objects of the cluster.
+    // An empty selector would match every object of that kind in the cluster.
     if job.job_type != "create" && object.label_selector.is_empty() {
         let message = format!("a job that does a {} needs one", job.job_type);
         return Err(invalid(format!("{place}.labelSelector"), message));
@@ -118,13 +118,13 @@ fn check_object(place: &str, job: &Job, object: &Object) -> Result<(), Failure> 
     }
 }
 
-/// Refuses misspelt thresholds. They would never be judged, and would look as if they were kept.
+/// Rejects misspelt thresholds. They would never be evaluated and would appear to pass.
 fn check_threshold(measurement: &str, threshold: &Threshold) -> Result<(), Failure> {
     let place = |key: &str| format!("measurements.{measurement}.thresholds.{key}");
     check_one_of(place("metric"), &threshold.metric, &measure::METRICS)?;
     match measure::conditions(measurement) {
         Some(known) => check_one_of(place("conditionType"), &threshold.condition_type, &known),
-        // The user is warned that this is not measured.
+        // Unsupported measurements cause a warning elsewhere.
         None => Ok(()),
     }
 }

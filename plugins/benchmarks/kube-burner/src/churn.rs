@@ -1,4 +1,4 @@
-//! Churn: some of what a job created is deleted and created anew, in cycles.
+//! Churn: deletes and recreates a part of a job's objects in cycles.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ use crate::{
     pace::PacedBulk,
 };
 
-/// Fields that are of one object alone, by their place.
+/// Fields that are specific to one instance of an object, grouped by the JSON pointer of their parent.
 const OWN_FIELDS: [(&str, &[&str]); 3] = [
     (
         "/metadata",
@@ -41,7 +41,7 @@ const OWN_FIELDS: [(&str, &[&str]); 3] = [
     ),
 ];
 
-/// Number of an object's entry, iteration and replica.
+/// Identifies an object by entry index, iteration and replica.
 type Key = (usize, u64, u64);
 
 pub(crate) fn run(
@@ -82,14 +82,14 @@ pub(crate) fn run(
     Ok(())
 }
 
-/// A percentage of all objects, at least one.
+/// Returns `percent` percent of `total`, but at least 1 unless `total` is 0.
 fn share(percent: u64, all: usize) -> usize {
     let part = all as u64 * percent.min(100) / 100;
     usize::try_from(part).unwrap_or(all).max(1).min(all)
 }
 
-/// Deletes neighbouring namespaces and the cluster-scoped objects of their iterations, and creates them anew. Returns
-/// false if the job created no namespace.
+/// Deletes a range of consecutive namespaces and the cluster-scoped objects of their iterations, and recreates them.
+/// Returns false if the job created no namespaces.
 fn replace_namespaces(
     execution: &mut Execution<'_>,
     creation: &mut Creation<'_>,
@@ -157,7 +157,7 @@ fn replace_namespaces(
     Ok(true)
 }
 
-/// Replaces the oldest objects of each entry. `made_in` tells in which cycle each object was last created.
+/// Replaces the oldest objects of each entry. `created_in_cycle` holds the cycle in which each object was last created.
 fn replace_objects(
     execution: &mut Execution<'_>,
     creation: &mut Creation<'_>,
@@ -179,7 +179,7 @@ fn replace_objects(
         for object in objects.filter(|object| object.stored.is_empty()) {
             object.stored = cluster::get(&kind, &object.namespace, &object.name)?;
         }
-        // Only what is created again is kept, as a plugin has little memory.
+        // Plugin memory is limited, so keep only the fields that are needed to recreate the object.
         for object in &mut found.objects {
             object.stored = renewed(&found.kind, &object.stored)?.to_string();
         }
@@ -217,7 +217,8 @@ fn replace_objects(
     creation.wait(execution, None, None)
 }
 
-/// kube-burner reads each deleted object to see that it is gone. These reads count in the job's pace, and lengthen each cycle.
+/// kube-burner reads each deleted object to verify that it is gone. These reads count against the job's rate limit and
+/// lengthen each cycle.
 fn wait_gone(
     execution: &mut Execution<'_>,
     job: &Job,
@@ -228,15 +229,15 @@ fn wait_gone(
     found.wait_gone(gone, job, &mut execution.problems)
 }
 
-/// What kube-burner creates in place of a deleted object: what the server had, such as a pod with its node, but for the fields
-/// that belong to the deleted one (`trimObject`).
+/// Returns the object that kube-burner creates in place of a deleted one (`trimObject`): the stored object, including
+/// fields such as a pod's node, without the instance-specific fields.
 fn renewed(kind: &manifest::Kind, stored: &str) -> Result<Value, Failure> {
     let mut object: Value = serde_json::from_str(stored)?;
-    // Items of a list do not say their kind.
+    // List items have no `apiVersion` and `kind`.
     object["apiVersion"] = (&*kind.api_version).into();
     object["kind"] = (&*kind.kind).into();
     if let Value::Object(fields) = &mut object {
-        // Servers ignore it in a creation.
+        // The API server ignores the status on create.
         fields.remove("status");
     }
     for (place, fields) in OWN_FIELDS {

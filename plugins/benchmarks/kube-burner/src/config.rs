@@ -6,7 +6,7 @@ use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 
-/// Runs a configuration file of kube-burner.
+/// Runs a kube-burner configuration file.
 #[derive(Clone, Debug, Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(extend("recognises" = [
@@ -22,27 +22,29 @@ use serde_json::{Map, Value};
     },
 ]))]
 pub struct Config {
-    /// kube-burner's configuration file; templates are relative to its directory or to `workingDirectory`.
+    /// Path of the kube-burner configuration file. Template paths are relative to its directory or to
+    /// `workingDirectory`.
     pub config: String,
-    /// The directory in which kube-burner would be started. `run FILE` sets it to the working directory.
+    /// The directory from which kube-burner would be started. `run FILE` sets it to the current directory.
     #[serde(default)]
     pub working_directory: Option<String>,
-    /// A file with variables for the templates, YAML or JSON, like kube-burner's `--user-data`.
+    /// A YAML or JSON file with template variables, like kube-burner's `--user-data`.
     #[serde(default)]
     pub user_data: Option<String>,
-    /// More variables, which take precedence over those of `userData`.
+    /// Additional template variables. They take precedence over `userData`.
     #[serde(default)]
     pub variables: Map<String, Value>,
-    /// Environment variables, for the file and for the function `env`. All other variables take precedence over them.
+    /// Environment variables for the configuration file and the `env` template function. All other variables take
+    /// precedence over them.
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
-    /// Values to replace in the file, by path, like kube-burner's `--set`: `jobs.0.jobIterations: 10`.
+    /// Overrides values in the file by path, like kube-burner's `--set`. Example: `jobs.0.jobIterations: 10`.
     #[serde(default)]
     pub set: Map<String, Value>,
-    /// Render variables without a value as `<no value>` instead of failing, like `--allow-missing`.
+    /// Render undefined variables as `<no value>` instead of failing, like kube-burner's `--allow-missing`.
     #[serde(default)]
     pub allow_missing: bool,
-    /// Add every measured object with its times to the report, for documents such as `podLatencyMeasurement`.
+    /// Add every measured object and its latencies to the report, for documents such as `podLatencyMeasurement`.
     #[serde(default)]
     pub report_objects: bool,
 }

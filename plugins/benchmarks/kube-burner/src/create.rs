@@ -1,4 +1,4 @@
-//! Jobs that create: iterations one after the other, each with its namespace, waited for as the job says.
+//! Create jobs: runs the iterations in order, creates their namespaces, and waits for the objects as configured.
 
 use std::collections::BTreeSet;
 
@@ -19,13 +19,13 @@ use crate::{
 pub(crate) struct Creation<'a> {
     pub(crate) work: Work<'a>,
     pub(crate) entries: Vec<Entry<'a>>,
-    /// When the last bulk ended.
+    /// When the last bulk operation finished.
     created_ns: u64,
-    /// Entries with objects that were not ready in time. Their present state is not waited for again.
+    /// Indexes of entries whose objects did not become ready in time. Their current state is not waited for again.
     late: BTreeSet<usize>,
 }
 
-/// Runs a job with `incrementalLoad`. Each step creates all objects anew, and deletes them.
+/// Runs a job with `incrementalLoad`. Each step creates all objects from scratch and then deletes them.
 pub(crate) fn in_steps(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Failure> {
     let Some(steps) = &work.job.incremental_load else {
         return Ok(());
@@ -58,7 +58,7 @@ pub(crate) fn in_steps(execution: &mut Execution<'_>, work: Work<'_>) -> Result<
     Ok(())
 }
 
-/// Reports start and length of a step, with the deletion of its objects.
+/// Reports the start and duration of a step. The duration includes the deletion of its objects.
 fn report_step(job: &str, iterations: u64, began_ns: u64) {
     let labels = [
         label("job", job),
@@ -70,7 +70,7 @@ fn report_step(job: &str, iterations: u64, began_ns: u64) {
     }
 }
 
-/// Runs `healthCheckScript`, or looks at the cluster if it is empty.
+/// Runs `healthCheckScript`, or the built-in cluster health check if the script is empty.
 fn check_health(execution: &mut Execution<'_>, script: &str) -> Result<(), Failure> {
     if script.is_empty() {
         return health::check(&mut execution.problems);
@@ -93,7 +93,7 @@ impl<'a> Creation<'a> {
         })
     }
 
-    /// Creates the objects of the first iterations.
+    /// Creates the objects of iterations `0..iterations` and reports the creation rate.
     pub(crate) fn run(
         &mut self,
         execution: &mut Execution<'_>,
@@ -107,7 +107,7 @@ impl<'a> Creation<'a> {
         let elapsed_ns = self.created_ns.saturating_sub(began_ns).max(1);
         let mut labels = vec![label("job", &self.work.job.name)];
         labels.extend(step.map(|step| label("step", step.to_string())));
-        // The time includes pauses between iterations; the objects that churn creates anew are not counted.
+        // The elapsed time includes pauses between iterations. Objects that churn recreates are not counted.
         run::report_metric(
             "creation_rate",
             created as f64 * 1e9 / elapsed_ns as f64,
@@ -117,7 +117,7 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Creates the objects of some iterations. `is_again` means that churn has deleted them before.
+    /// Creates the objects of the given iterations. `is_recreation` means that churn has deleted them.
     pub(crate) fn create(
         &mut self,
         execution: &mut Execution<'_>,
@@ -174,7 +174,7 @@ impl<'a> Creation<'a> {
             return Ok(());
         }
         let waits_each = group.is_none() && job.pod_wait && !job.wait_when_finished;
-        // Churn does not delete objects that name their own namespace, so their names are still taken.
+        // Churn does not delete objects whose template sets a namespace, so their names are still in use.
         let is_due = |entry: &Entry<'_>| {
             let is_deleted = !entry.is_namespaced || entry.is_in_job_namespaces();
             !is_again || is_deleted || entry.has_generated_names
@@ -221,7 +221,7 @@ impl<'a> Creation<'a> {
         self.finish_bulk(execution, bulk)
     }
 
-    /// Starts an entry whose kind the server did not know when the job began.
+    /// Starts an entry whose kind was unknown to the server when the job started.
     fn start_late(
         &mut self,
         execution: &mut Execution<'_>,
@@ -239,7 +239,7 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Hands over the replicas of an entry for one iteration.
+    /// Queues the creation of an entry's replicas for one iteration.
     fn push(
         &mut self,
         execution: &mut Execution<'_>,
@@ -260,7 +260,7 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Waits for the end of all creations.
+    /// Waits for all queued creations to finish.
     pub(crate) fn finish_bulk(
         &mut self,
         execution: &mut Execution<'_>,
@@ -285,8 +285,8 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Waits until objects are ready, one kind after the other. Each kind has the whole `maxWaitTimeout`. `namespace` is
-    /// that of the iteration that has just ended, if the job waits after each.
+    /// Waits until the objects are ready, one kind at a time. Each kind gets the full `maxWaitTimeout`. If the job
+    /// waits after each iteration, `namespace` is the namespace of the iteration that just finished.
     pub(crate) fn wait(
         &mut self,
         execution: &mut Execution<'_>,
@@ -295,7 +295,7 @@ impl<'a> Creation<'a> {
     ) -> Result<(), Failure> {
         let (work, job) = (self.work, self.work.job);
         let max_wait_ns = job.max_wait_ns();
-        // Entries of one kind wait for the same objects, and each wait begins with a list.
+        // Entries of the same kind wait for the same objects. Skip duplicates, because each wait starts with a list.
         let mut done = Vec::new();
         let mut late = std::mem::take(&mut self.late);
         for entry in self.of_group(group) {
@@ -319,7 +319,7 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Deletes the objects of a group that have `gc`, with the pauses around it.
+    /// Deletes a group's objects that have `gc` set, with the configured pauses before and after.
     fn end_group(&mut self, execution: &mut Execution<'_>, id: i64) -> Result<(), Failure> {
         let groups = || {
             let entries = self.entries.iter().filter(|entry| entry.group_id() == id);
@@ -371,7 +371,7 @@ impl<'a> Creation<'a> {
             .delete(&names, work, &mut execution.problems)
     }
 
-    /// Counts the objects at the end of the job: some may have been there before, or be gone since.
+    /// Counts the objects at the end of the job: some may have existed before, or been deleted since.
     pub(crate) fn verify(
         &self,
         problems: &mut Problems,
@@ -397,7 +397,7 @@ impl<'a> Creation<'a> {
                     }
                 },
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
-                // Its creation has failed for the same reason.
+                // Creating the objects has already failed for the same reason.
                 Err(failure) if failure.code == "no-such-kind" => continue,
                 Err(failure) => format!(
                     "objects of kind {kind} cannot be counted at its end: {}",
@@ -414,7 +414,7 @@ impl<'a> Creation<'a> {
         Ok(())
     }
 
-    /// Reports how long objects took, and ends the watches.
+    /// Reports the creation latencies and stops the watches.
     pub(crate) fn finish(&self) -> Result<(), Failure> {
         for group in self.entries.iter().filter_map(|entry| entry.group.as_ref()) {
             group.report_creation()?;

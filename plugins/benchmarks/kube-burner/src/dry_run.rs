@@ -1,4 +1,4 @@
-//! What the jobs would do, in a sentence for each thing, and as declarations for the host's preview.
+//! Dry run: describes each action of the jobs in one line, and declares the operations for the host's preview.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{manifest, preview};
@@ -28,7 +28,7 @@ pub(crate) fn run(context: &RunContext, source: &Source) -> Result<(), Failure> 
     Ok(())
 }
 
-/// One creation for each kind, and one for the job's namespaces if the job uses them.
+/// Returns one create operation per kind, and one for the job's namespaces if the job uses them.
 fn creations(run_id: &str, work: Work<'_>) -> Result<Vec<Operation>, Failure> {
     let mut operations = Vec::new();
     for (object, template) in work.job.objects.iter().zip(work.templates) {
@@ -48,7 +48,7 @@ fn creations(run_id: &str, work: Work<'_>) -> Result<Vec<Operation>, Failure> {
     Ok(operations)
 }
 
-/// The requests of a delete, patch, read or kubevirt job for the objects that its selector matches now.
+/// Returns the requests of a delete, patch, read or kubevirt job for the objects that its selector currently matches.
 fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
     let kind = others::kind_of(work, object);
     let found = Found::by(&kind, &object.selector())
@@ -70,7 +70,7 @@ fn changes(run_id: &str, work: Work<'_>, object: &Object) -> Vec<Operation> {
         .map(|target| operation(&target.namespace, &target.name))
         .collect();
     if operations.is_empty() {
-        // An earlier job may create the objects, so the permission is needed all the same.
+        // An earlier job may create the objects, so the permission is still needed.
         operations.push(operation("", ""));
     }
     operations

@@ -1,10 +1,10 @@
-//! Durations in kube-burner's files.
+//! Durations in kube-burner configuration files.
 
 use kperf_formats::go_duration;
 use serde::{Deserialize, Deserializer, de::Error};
 use serde_json::Value;
 
-/// A duration in Go's spelling, such as `1h30m`. kube-burner refuses numbers without a unit; here 0 needs none.
+/// A duration in Go syntax, such as `1h30m`. kube-burner rejects numbers without a unit; here, 0 is accepted.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Duration {
     pub ns: i64,

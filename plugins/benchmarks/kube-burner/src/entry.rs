@@ -1,5 +1,5 @@
-//! The objects that a job creates. Each document of each template is an entry of its own, with its own number, as in
-//! kube-burner.
+//! The objects that a job creates. As in kube-burner, each YAML document of each template is a separate entry with its
+//! own index.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Group, GroupOptions, label, manifest};
@@ -17,12 +17,12 @@ const ITERATION_LABEL: &str = "kube-burner.io/job-iteration";
 const REPLICA_LABEL: &str = "kube-burner.io/replica";
 const GROUP_LABEL: &str = "kube-burner.io/group";
 
-/// Longest time from the creation of a CustomResourceDefinition until its kind is served.
+/// Maximum time to wait for the server to serve a kind after its CustomResourceDefinition was created.
 const DEFINITION_NS: u64 = 30_000_000_000;
 const LOOK_MS: u64 = 200;
 
-/// Kinds whose pods and machines get the labels of the object, and where those labels are written. As in kube-burner,
-/// only a StatefulSet gets them in its selector, too.
+/// Kinds whose pods or VM instances inherit the object's labels, and the path at which the labels are written. As in
+/// kube-burner, only a StatefulSet also gets them in its selector.
 const LABELS_OF_CHILDREN: [(&str, &[&str]); 6] = [
     ("DaemonSet", &["spec", "template", "metadata", "labels"]),
     ("Deployment", &["spec", "template", "metadata", "labels"]),
@@ -41,22 +41,22 @@ pub(crate) struct Entry<'a> {
     template: &'a ObjectTemplate,
     document: usize,
     pub(crate) kind: manifest::Kind,
-    /// False while the server lacks the kind: an earlier object of the job may define it.
+    /// False while the server does not know the kind. An earlier object of the job may define it.
     pub(crate) is_known: bool,
     pub(crate) has_generated_names: bool,
     pub(crate) is_namespaced: bool,
-    /// Namespace in the manifest; empty if the objects go into the job's namespaces.
+    /// The namespace set in the manifest; empty if the objects are created in the job's namespaces.
     pub(crate) own_namespace: String,
-    /// Follows the objects until they are ready; none if the job does not wait for them.
+    /// Tracks the objects until they are ready; `None` if the job does not wait for them.
     pub(crate) group: Option<Group>,
-    /// Objects that must all be ready at the end of a wait. Those of other entries and jobs may be among them.
+    /// The objects that must all be ready for a wait to finish. They may include objects of other entries and jobs.
     awaited: Option<Awaited>,
-    /// Number of creations in the present bulk.
+    /// Number of creations in the current bulk operation.
     pub(crate) pushed: u64,
 }
 
 impl<'a> Entry<'a> {
-    /// Renders the first object of each entry, and begins to follow the kinds that the job waits for.
+    /// Renders the first object of each entry, and starts tracking the kinds that the job waits for.
     pub(crate) fn start_all(work: Work<'a>, run_id: &str) -> Result<Vec<Self>, Failure> {
         let mut entries = Vec::new();
         for (object, template) in work.job.objects.iter().zip(work.templates) {
@@ -88,7 +88,7 @@ impl<'a> Entry<'a> {
         Ok(entries)
     }
 
-    /// Starts an entry whose kind was unknown. A server needs a moment before it serves a new definition.
+    /// Starts an entry whose kind was unknown. The server needs some time before it serves a new CRD.
     pub(crate) fn start_late(
         &mut self,
         work: Work<'_>,
@@ -124,7 +124,7 @@ impl<'a> Entry<'a> {
         first: &Value,
     ) -> Result<(), Failure> {
         self.awaited = Some(awaited);
-        // A template may name another job in its labels. The entry's selector then finds none of its objects.
+        // A template may set the job label to another job. The entry's selector then matches none of its objects.
         let is_selected = first["metadata"]["labels"][JOB_LABEL] == *work.job.name;
         if let Some(readiness) = own.filter(|_| is_selected) {
             self.group = Some(Group::start(&GroupOptions {
@@ -144,7 +144,8 @@ impl<'a> Entry<'a> {
         Ok(())
     }
 
-    /// The objects to wait for after an iteration in `namespace`, or with `None` at the end of the job.
+    /// Returns the objects to wait for after an iteration in `namespace`, or at the end of the job if `namespace` is
+    /// `None`.
     pub(crate) fn awaited(&self, work: Work<'_>, namespace: Option<&str>) -> Option<Awaited> {
         let mut awaited = self.awaited.clone()?;
         if self.is_namespaced && self.object.wait_options.kind.is_empty() {
@@ -162,13 +163,13 @@ impl<'a> Entry<'a> {
         format!("{UUID_LABEL}={run_id},{JOB_LABEL}={job},{INDEX_LABEL}={index}")
     }
 
-    /// Asks the host, which refuses to list cluster-scoped kinds in a namespace.
+    /// Detects whether the kind is namespaced: the host rejects a namespaced list of a cluster-scoped kind.
     fn may_have_namespace(&self, work: Work<'_>, run_id: &str) -> Result<bool, Failure> {
         let within = Scope::namespace("default").labels(self.selector(work, run_id));
         match cluster::list(&Kind::from(&self.kind), &within) {
             Ok(_) => Ok(true),
             Err(failure) if failure.code == "invalid" => Ok(false),
-            // The user may lack the right to list: assume that the kind has namespaces.
+            // The user may lack the permission to list. Assume that the kind is namespaced.
             Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => Ok(true),
             Err(failure) => Err(failure),
         }
@@ -178,7 +179,7 @@ impl<'a> Entry<'a> {
         self.object.group.id
     }
 
-    /// `None` stands for all groups.
+    /// `None` matches all groups.
     pub(crate) fn is_of_group(&self, group: Option<i64>) -> bool {
         group.is_none_or(|id| self.group_id() == id)
     }
@@ -188,7 +189,7 @@ impl<'a> Entry<'a> {
         self.is_namespaced && self.own_namespace.is_empty()
     }
 
-    /// The object of an iteration and a replica, with kube-burner's labels and its namespace.
+    /// Renders the object for an iteration and replica, and sets kube-burner's labels and the namespace.
     pub(crate) fn manifest(
         &self,
         work: Work<'_>,
@@ -221,7 +222,7 @@ impl<'a> Entry<'a> {
     }
 }
 
-/// Adds labels to an object, without replacing its own, and copies all of them to the template of its pods or machine.
+/// Adds labels to an object without overwriting existing ones, and copies all its labels to its pod or VM template.
 fn add_labels(object: &mut Value, labels: &[(&str, &str)]) {
     let Some(own) = manifest::fields_at(object, &["metadata", "labels"]) else {
         return;

@@ -1,4 +1,4 @@
-//! Runs one job after another. Problems in one job do not keep the next from running.
+//! Runs the jobs in order. A problem in one job does not stop later jobs.
 
 use std::{cell::Cell, collections::BTreeSet};
 
@@ -23,7 +23,7 @@ use crate::{
     wait::Awaited,
 };
 
-/// Labels of all objects that jobs create, and of their pods.
+/// Labels set on all objects that jobs create, and on their pods.
 pub(crate) const UUID_LABEL: &str = "kube-burner.io/uuid";
 pub(crate) const RUN_LABEL: &str = "kube-burner.io/runid";
 pub(crate) const JOB_LABEL: &str = "kube-burner.io/job";
@@ -38,22 +38,22 @@ pub(crate) struct Execution<'a> {
     pub(crate) problems: Problems,
     pub(crate) namespaces: Namespaces,
     pub(crate) created: u64,
-    /// Number of objects that jobs patched, read, deleted or operated.
+    /// Number of objects that jobs patched, read, deleted or ran a KubeVirt operation on.
     pub(crate) changed: u64,
-    /// Pace of the present job.
+    /// Rate limiter of the current job.
     pub(crate) limiter: Limiter,
-    /// Pace of creating namespaces: kube-burner has a second client for it, with its own limit.
+    /// Rate limiter for namespace creation. kube-burner uses a second client for this, with its own limit.
     namespace_limiter: Limiter,
-    /// When churn of the present job began and ended.
+    /// Start and end of the current job's churn.
     pub(crate) churn_ns: Option<(u64, u64)>,
-    /// True once pods have been told which connections to try for `netpolLatency`.
+    /// True once the pods have received the connections to probe for `netpolLatency`.
     pub(crate) has_probed: Cell<bool>,
-    /// Measurements that have had objects to measure.
+    /// Names of the measurements that measured at least one object.
     pub(crate) measured_names: BTreeSet<&'static str>,
     hooks: Hooks,
-    /// Warnings that need not be repeated for each iteration.
+    /// Warnings already reported, so that they are not repeated in each iteration.
     told: BTreeSet<String>,
-    /// Measurements of the job, and of jobs before it that have `metricsAggregate`.
+    /// Running measurements of the current job, and of preceding jobs that set `metricsAggregate`.
     measured: Option<Measured>,
     /// Objects that the global `waitWhenFinished` waits for.
     awaited_at_end: Vec<(&'a Job, Awaited)>,
@@ -107,8 +107,8 @@ pub(crate) fn run(
         }
     }
     preload::pull(&works, context)?;
-    // Between these two hooks, kube-burner deletes objects of earlier runs. Here they stay, as they may belong to
-    // somebody else.
+    // Between these two hooks, kube-burner deletes the objects of earlier runs. This plugin keeps them, because they
+    // may belong to another user.
     let cleaned = |work: &&Work<'_>| work.job.job_type == "create" && work.job.cleanup;
     for work in works.iter().filter(cleaned) {
         execution.hooks(*work, "beforeGC")?;
@@ -146,7 +146,7 @@ pub(crate) fn run(
     })
 }
 
-/// Reports the number of nodes for kube-burner's documents, unless the user may not list nodes.
+/// Reports the node count for kube-burner's documents, unless the user lacks the permission to list nodes.
 fn report_nodes() {
     let nodes = Kind::new("v1", "Node");
     let options = TrackerOptions::new("nodes", nodes, Scope::everywhere());
@@ -186,7 +186,7 @@ impl<'a> Execution<'a> {
             None
         };
         let ended = self.work(work, creation.as_mut());
-        // Measurements are reported after an interruption, too.
+        // Measurements are reported even after an interruption.
         let is_whole = ended.is_ok();
         if (!job.metrics_aggregate || !is_whole)
             && let Some(measured) = self.measured.take()
@@ -225,7 +225,7 @@ impl<'a> Execution<'a> {
         })
     }
 
-    /// Runs the job with its other hooks and its pause; returns the end of its time by `metricsClosing`.
+    /// Runs the job with its remaining hooks and its pause. Returns the job's end time according to `metricsClosing`.
     fn work(
         &mut self,
         work: Work<'a>,
@@ -260,7 +260,7 @@ impl<'a> Execution<'a> {
         })
     }
 
-    /// Runs the job's commands for a moment.
+    /// Runs the job's hooks for a stage.
     pub(crate) fn hooks(&mut self, work: Work<'_>, moment: &str) -> Result<(), Failure> {
         self.hooks.run(work, moment, &mut self.problems)
     }
@@ -274,9 +274,10 @@ impl<'a> Execution<'a> {
         self.namespaces.ensure(name, work, self.run_id, limiter)
     }
 
-    /// Reports failed creations. If the objects exist already, only their number at the end of the job counts.
+    /// Reports failed creations. Objects that already exist cause only a warning; the count at the end of the job
+    /// decides.
     pub(crate) fn note_failed_creations(&mut self, outcome: &BulkOutcome, message: String) {
-        // Conflicts, such as those of quotas, have the same status as objects that exist.
+        // Other conflicts, such as quota update conflicts, have the same HTTP status as AlreadyExists.
         if changes::errors_of(outcome, "already-exists") < outcome.failed {
             self.problems.add("creation-failed", message);
         } else {
@@ -292,7 +293,7 @@ impl<'a> Execution<'a> {
     }
 }
 
-/// Reports start, length and number of problems of a job.
+/// Reports the start, duration and number of problems of a job.
 fn report_job(job: &Job, start_ns: u64, end_ns: u64, problems: usize) {
     let labels = [
         workload::label("job", &job.name),

@@ -7,16 +7,16 @@ use serde_json::{Map, Value};
 
 use crate::{duration::Duration, observe::Observe, steps::Steps};
 
-/// The default of kube-burner's `--timeout`: the limit of hooks, and of each wait that has none of its own.
+/// The default of kube-burner's `--timeout`. It applies to hooks and to every wait that has no timeout of its own.
 pub(crate) const LONGEST_NS: u64 = 4 * 60 * 60 * 1_000_000_000;
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct File {
     pub global: Global,
-    /// Jobs, which run one after another.
+    /// The jobs, which run in order.
     pub jobs: Vec<Job>,
-    /// How to measure without jobs. Only `--set` gives it: kube-burner has flags for it.
+    /// Options for measuring without jobs. Only `--set` provides them, because kube-burner takes them as flags.
     pub(crate) measure: Option<Observe>,
     /// `None` if a template left the key without a value.
     pub metrics_endpoints: Option<Vec<MetricsEndpoint>>,
@@ -27,13 +27,13 @@ pub struct File {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Global {
-    /// Measurements of every job.
+    /// Measurements that apply to every job.
     pub measurements: Vec<Measurement>,
-    /// Files with blocks that the templates of all objects may call.
+    /// Files with named templates that all object templates can call.
     pub function_templates: Vec<String>,
     /// Wait for objects only after the last job.
     pub wait_when_finished: bool,
-    /// Do nothing unless the cluster is healthy.
+    /// Run the jobs only if the cluster is healthy.
     pub cluster_health: bool,
     /// With `gvr`, a job deletes its objects kind by kind before its namespaces.
     pub deletion_strategy: String,
@@ -41,16 +41,16 @@ pub struct Global {
     pub(crate) rest: Map<String, Value>,
 }
 
-/// A Prometheus, and files with queries for it. `--output` decides where results go.
+/// A Prometheus endpoint and the query files for it. `--output` determines where the results are written.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MetricsEndpoint {
     pub endpoint: String,
-    /// Files with alerts.
+    /// Alert profile files.
     pub alerts: Vec<String>,
-    /// Files with queries for metrics.
+    /// Metrics profile files.
     pub metrics: Vec<String>,
-    /// Between two looks at an expression; 0 = 30 seconds.
+    /// Step of range queries; 0 = 30 seconds.
     pub step: Duration,
     #[serde(flatten)]
     pub(crate) rest: Map<String, Value>,
@@ -66,11 +66,11 @@ pub struct Job {
     pub job_iteration_delay: Duration,
     /// Pause after the job.
     pub job_pause: Duration,
-    /// Objects a second; see [`Job::per_sec`].
+    /// Objects per second; see [`Job::effective_qps`].
     pub qps: f64,
-    /// See [`Job::at_once`].
+    /// See [`Job::effective_burst`].
     pub burst: i64,
-    /// Namespace; with `namespacedIterations` the prefix of its names.
+    /// The namespace, or the prefix of the namespace names if `namespacedIterations` is set.
     pub namespace: String,
     pub namespaced_iterations: bool,
     pub iterations_per_namespace: u64,
@@ -80,23 +80,23 @@ pub struct Job {
     pub namespace_annotations: Map<String, Value>,
     /// Wait after each iteration, if `waitWhenFinished` is false.
     pub pod_wait: bool,
-    /// Wait after the last iteration; in jobs that change or read objects, after each iteration.
+    /// Wait after the last iteration. Jobs that change or read objects wait after each iteration.
     pub wait_when_finished: bool,
-    /// Time limit of each wait; 0 = four hours.
+    /// Timeout of each wait; 0 = four hours.
     pub max_wait_timeout: Duration,
     /// Count the objects at the end of the job.
     pub verify_objects: bool,
     pub error_on_verify: bool,
     /// After deleting objects, wait until all are gone.
     pub wait_for_deletion: bool,
-    /// `sequential`: an iteration handles all kinds before the next begins. `parallel`: all iterations handle a kind
-    /// before the next kind.
+    /// `sequential`: each iteration handles all kinds before the next iteration starts. `parallel`: all iterations
+    /// handle one kind before the next kind.
     pub execution_mode: String,
-    /// Pause between kinds, if each iteration handles them one after another.
+    /// Pause between kinds in sequential mode.
     pub object_delay: Duration,
-    /// Wait after each kind, if each iteration handles them one after another.
+    /// Wait after each kind in sequential mode.
     pub object_wait: bool,
-    /// Delete the job's objects before the next job begins.
+    /// Delete the job's objects before the next job starts.
     pub gc: bool,
     /// Run the hooks `beforeGC` and `afterGC`.
     pub cleanup: bool,
@@ -106,17 +106,17 @@ pub struct Job {
     pub measurements: Vec<Measurement>,
     /// Measure the next job together with this one.
     pub metrics_aggregate: bool,
-    /// Write no documents about this job.
+    /// Export no documents for this job.
     pub skip_indexing: bool,
-    /// When the job's time ends: `afterJob`, `afterJobPause` or `afterMeasurements`.
+    /// When the job's metrics window ends: `afterJob`, `afterJobPause` or `afterMeasurements`.
     pub metrics_closing: String,
-    /// Pull the images of a job that creates before the first job.
+    /// Pull the images of this create job before the first job starts.
     pub pre_load_images: bool,
-    /// Time limit for pulling them.
+    /// Timeout for pulling the images.
     pub pre_load_period: Duration,
-    /// Labels of the nodes that pull them.
+    /// Labels of the nodes that pull the images.
     pub pre_load_node_labels: Map<String, Value>,
-    /// Print variables without a value as nothing.
+    /// Render undefined variables as empty strings.
     pub default_missing_keys_with_zero: bool,
     pub objects: Vec<Object>,
     pub hooks: Vec<Hook>,
@@ -171,12 +171,12 @@ impl Default for Job {
 }
 
 impl Job {
-    /// Objects a second; client-go's default if the job sets none.
+    /// Objects per second; client-go's default if the job does not set `qps`.
     pub(crate) fn per_sec(&self) -> f64 {
         if self.qps > 0.0 { self.qps } else { 5.0 }
     }
 
-    /// Objects that may be due at once; client-go's default if the job sets none.
+    /// Size of the token bucket; client-go's default if the job does not set `burst`.
     pub(crate) fn at_once(&self) -> u64 {
         if self.burst > 0 {
             self.burst.unsigned_abs()
@@ -192,14 +192,14 @@ impl Job {
         }
     }
 
-    /// Iterations of the job, or of its last step.
+    /// Number of iterations of the job, or of its last incremental step.
     pub(crate) fn most_iterations(&self) -> u64 {
         let steps = self.incremental_load.as_ref();
         let last = steps.and_then(|steps| steps.iterations(self.job_iterations).pop());
         last.unwrap_or(self.job_iterations)
     }
 
-    /// True if each iteration handles all kinds before the next begins.
+    /// True if each iteration handles all kinds before the next iteration starts.
     pub(crate) fn is_sequential(&self) -> bool {
         match &*self.job_type {
             "patch" => self.execution_mode == "sequential",
@@ -208,13 +208,13 @@ impl Job {
         }
     }
 
-    /// `None` also if churn would never end, which kube-burner takes for no churn.
+    /// Returns `None` also if neither `cycles` nor `duration` is set, which kube-burner treats as no churn.
     pub(crate) fn churn(&self) -> Option<&Churn> {
         let churn = self.churn_config.as_ref();
         churn.filter(|churn| churn.cycles > 0 || churn.duration.ns > 0)
     }
 
-    /// The namespace, cut to kube-burner's maximum length.
+    /// The namespace, truncated to kube-burner's maximum length.
     pub(crate) fn namespace_prefix(&self) -> &str {
         let cut = self
             .namespace
@@ -224,19 +224,19 @@ impl Job {
     }
 }
 
-/// A command on the user's machine.
+/// A command that runs on the local host.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Hook {
     /// Program and arguments.
     pub cmd: Vec<String>,
-    /// When the command runs: one of [`MOMENTS`].
+    /// When the command runs: one of [`HOOK_STAGES`].
     pub when: String,
-    /// Run the command in the background, beside the job.
+    /// Run the command in the background, concurrently with the job.
     pub background: bool,
 }
 
-/// When hooks run.
+/// The stages of a job at which hooks can run.
 pub(crate) const MOMENTS: [&str; 9] = [
     "beforeGC",
     "afterGC",
@@ -272,21 +272,21 @@ impl Default for Watcher {
     }
 }
 
-/// Deletes objects and creates them anew, in cycles.
+/// Deletes and recreates objects in cycles.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Churn {
-    /// Number of cycles; 0 = until `duration` is over.
+    /// Number of cycles; 0 = until `duration` has elapsed.
     pub cycles: u64,
-    /// No cycle begins after this time; 0 = until `cycles` are done.
+    /// No cycle starts after this time; 0 = until `cycles` cycles have run.
     pub duration: Duration,
-    /// Share of the namespaces, or of the objects of each kind, that a cycle replaces; at least one is replaced.
+    /// Percentage of the namespaces, or of the objects of each kind, that a cycle replaces. At least one is replaced.
     pub percent: u64,
     /// Pause after each cycle.
     pub delay: Duration,
     /// Pause between deletion and creation.
     pub delete_delay: Duration,
-    /// What is replaced: `namespaces` or `objects`.
+    /// The unit of replacement: `namespaces` or `objects`.
     pub mode: String,
 }
 
@@ -303,28 +303,28 @@ impl Default for Churn {
     }
 }
 
-/// Objects that a job handles.
+/// An item of a job's `objects` list.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub struct Object {
-    /// A Go template; relative to the folder of the file.
+    /// Path of a Go template, relative to the directory of the configuration file.
     pub object_template: String,
     /// Number of objects in each iteration.
     pub replicas: u64,
-    /// Variables of the template, which take precedence over kube-burner's own.
+    /// Template variables. They take precedence over kube-burner's built-in variables.
     pub input_vars: Map<String, Value>,
     pub wait: bool,
     pub wait_options: WaitOptions,
     /// Create the object in the first iteration only.
     pub run_once: bool,
-    /// Create the object in every nth iteration only. The template's iteration number counts only those.
+    /// Create the object only in every nth iteration. The template's iteration number counts only these iterations.
     pub repeat_every_n_iterations: u64,
-    /// Let churn of objects replace this object.
+    /// Include this object in churn with `mode: objects`.
     pub churn: bool,
     pub group: ObjectGroup,
     pub kind: String,
     pub api_version: String,
-    /// Labels of the objects to delete, patch, read or operate.
+    /// Labels of the objects to delete, patch, read or run a KubeVirt operation on.
     pub label_selector: Map<String, Value>,
     /// Media type of the patch.
     pub patch_type: String,
@@ -333,11 +333,11 @@ pub struct Object {
     pub(crate) rest: Map<String, Value>,
 }
 
-/// Tells when objects are ready, for kinds without a rule of their own.
+/// Defines when objects are ready, for kinds without a built-in readiness rule.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct WaitOptions {
-    /// Kind of other objects to wait for instead.
+    /// Wait for objects of this kind instead.
     pub kind: String,
     pub api_version: String,
     pub label_selector: Map<String, Value>,
@@ -347,13 +347,13 @@ pub struct WaitOptions {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct StatusPath {
-    /// A filter of jq that begins at the object's status.
+    /// A jq filter that is applied to the object's status.
     pub key: String,
-    /// Text that the filter must print.
+    /// The expected output of the filter.
     pub value: String,
 }
 
-/// Objects of a group are created after those of all groups with lower numbers.
+/// The objects of a group are created after the objects of all groups with lower IDs.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct ObjectGroup {
@@ -389,7 +389,7 @@ impl Default for Object {
 }
 
 impl Object {
-    /// As kubectl's `--selector`.
+    /// The label selector in the syntax of kubectl's `--selector`.
     pub fn selector(&self) -> String {
         selector(&self.label_selector)
     }
@@ -417,7 +417,7 @@ pub(crate) fn selector(labels: &Map<String, Value>) -> String {
     terms.collect::<Vec<_>>().join(",")
 }
 
-/// Labels may be written as numbers.
+/// Converts a label value to a string. Files may write label values as numbers.
 pub(crate) fn text(value: &Value) -> String {
     value
         .as_str()
@@ -430,12 +430,12 @@ pub struct Measurement {
     /// Name, such as `podLatency`.
     pub name: String,
     pub thresholds: Vec<Threshold>,
-    /// How long a Service is called.
+    /// How long to probe a Service before giving up.
     pub(crate) svc_timeout: Duration,
     pub(crate) pprof_targets: Vec<PprofTarget>,
-    /// 0 = profiles only at the start and at the end of a job.
+    /// 0 = collect profiles only at the start and the end of a job.
     pub(crate) pprof_interval: Duration,
-    /// Labels of the nodes whose programs are profiled.
+    /// Labels of the nodes whose processes are profiled.
     pub(crate) node_affinity: BTreeMap<String, String>,
     #[serde(flatten)]
     pub(crate) rest: Map<String, Value>,
@@ -446,7 +446,7 @@ pub struct Measurement {
 pub(crate) struct PprofTarget {
     pub(crate) name: String,
     pub(crate) namespace: String,
-    /// `None` for a program of nodes.
+    /// `None` for a process that runs directly on the nodes.
     pub(crate) label_selector: Option<BTreeMap<String, String>>,
     pub(crate) url: String,
     pub(crate) bearer_token: String,
@@ -462,6 +462,6 @@ pub struct Threshold {
     pub condition_type: String,
     /// `P99`, `P95`, `P50`, `Min`, `Max` or `Avg`.
     pub metric: String,
-    /// The longest time allowed.
+    /// The maximum allowed latency.
     pub threshold: Duration,
 }

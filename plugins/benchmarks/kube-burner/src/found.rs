@@ -1,4 +1,4 @@
-//! Objects that a selector finds.
+//! Selects objects by kind and label selector.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Problems, changes, manifest, ms};
@@ -8,27 +8,27 @@ use crate::{
     pace::{Limiter, PacedBulk},
 };
 
-/// Between two updates of the progress.
+/// Interval between progress updates.
 const NEWS_MS: u64 = 2_000;
 
-/// Fields that are read of each object, in this order.
+/// Fields captured from each object, in this order.
 const CAPTURES: [&str; 2] = [
     "/metadata/labels/kube-burner.io~1job-iteration",
     "/metadata/labels/kube-burner.io~1replica",
 ];
 
-/// Versions to try if the server does not serve the one in the file: kube-burner looks only at the group.
+/// Versions to try if the server does not serve the version in the file: kube-burner matches only the API group.
 const VERSIONS: [&str; 3] = ["v1", "v2", "v1beta1"];
 
-/// A resource, as the server's discovery describes it.
+/// A resource from the server's discovery API.
 #[derive(Deserialize)]
 pub(crate) struct Served {
-    /// As in paths: `pods`.
+    /// The plural name used in URL paths, such as `pods`.
     pub(crate) name: String,
     kind: String,
 }
 
-/// The resource of a kind, which kube-burner's files may write in lower case.
+/// Looks up the resource of a kind. kube-burner files may write the kind in lower case.
 pub(crate) fn served(kind: &manifest::Kind) -> Option<Served> {
     let root = if kind.group().is_empty() {
         "api"
@@ -43,7 +43,8 @@ pub(crate) fn served(kind: &manifest::Kind) -> Option<Served> {
     whole.find(is_named)
 }
 
-/// Follows objects of a kind. If the server has another spelling, or another version of its group, `kind` gets that one.
+/// Starts a tracker for a kind. If the server uses another spelling or another version of the group, updates `kind` to
+/// match.
 pub(crate) fn follow(
     kind: &mut manifest::Kind,
     options: impl Fn(Kind) -> TrackerOptions,
@@ -74,7 +75,7 @@ pub(crate) fn follow(
     started
 }
 
-/// Adds a problem, once for each job and kind.
+/// Reports an unknown kind as a problem, once per job and kind.
 pub(crate) fn note_unknown_kind(job: &Job, unknown: &Failure, problems: &mut Problems) {
     let message = format!("job {}: {}", job.name, unknown.message);
     if !problems.0.contains(&message) {
@@ -82,10 +83,10 @@ pub(crate) fn note_unknown_kind(job: &Job, unknown: &Failure, problems: &mut Pro
     }
 }
 
-/// Objects that a selector found. A watch tells when they are gone.
+/// The objects that match a selector, with a watch that detects their deletion.
 pub(crate) struct Found {
     pub(crate) kind: manifest::Kind,
-    /// The failure if the server does not know the kind.
+    /// An error if the server does not know the kind.
     pub(crate) tracker: Result<Tracker, Failure>,
     pub(crate) objects: Vec<FoundObject>,
 }
@@ -93,10 +94,10 @@ pub(crate) struct Found {
 pub(crate) struct FoundObject {
     pub(crate) namespace: String,
     pub(crate) name: String,
-    /// Iteration in which a job created the object. Like `replica`, 0 if no job did.
+    /// The iteration in which a job created the object. Like `replica`, it is 0 if no job created the object.
     pub(crate) iteration: u64,
     pub(crate) replica: u64,
-    /// The whole object, if it was asked for and not too much for the watch to keep.
+    /// The full object as JSON, if it was requested and is small enough for the tracker to store.
     pub(crate) stored: String,
 }
 
@@ -122,7 +123,7 @@ impl Found {
         Self::with(&CAPTURES, kind, selector)
     }
 
-    /// Finds objects as the server has them.
+    /// Like [`Self::new`], but also captures the full objects.
     pub(crate) fn whole(kind: &manifest::Kind, selector: &str) -> Result<Self, Failure> {
         let [iteration, replica] = CAPTURES;
         Self::with(&[iteration, replica, ""], kind, selector)
@@ -151,8 +152,8 @@ impl Found {
         })
     }
 
-    /// Deletes the objects, and waits until what they own is gone, too. Without a limiter, at full speed. Returns the
-    /// number of deletions.
+    /// Deletes the objects with foreground propagation, so their dependents are deleted first. Without a limiter, the
+    /// rate is unlimited. Returns the number of successful deletions.
     pub(crate) fn delete_in_foreground(
         &self,
         name: &str,

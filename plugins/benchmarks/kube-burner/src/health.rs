@@ -1,4 +1,4 @@
-//! Health of the cluster between the steps of a job, as kube-burner looks at it if there is no `healthCheckScript`.
+//! The cluster health check that kube-burner runs between the steps of a job if there is no `healthCheckScript`.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::Problems;
@@ -15,7 +15,7 @@ pub(crate) fn check(problems: &mut Problems) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Adds a problem for the first node that is not ready, or short of something.
+/// Adds a problem for the first node that is not ready or is under resource pressure.
 fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
     let nodes = Kind::new("v1", "Node");
     let options = TrackerOptions::new("health of nodes", nodes, Scope::everywhere())
@@ -41,7 +41,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
     Ok(())
 }
 
-/// The first condition of a node that is not as it should be: `Ready` must be true, and all others false.
+/// Describes the first unhealthy condition of a node. `Ready` must be true, and all other conditions false.
 fn unhealthy(conditions: &str) -> Option<String> {
     let conditions: Vec<Value> = serde_json::from_str(conditions).ok()?;
     let is_bad = |condition: &&Value| {

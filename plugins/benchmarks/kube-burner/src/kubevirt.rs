@@ -1,4 +1,4 @@
-//! Operations on KubeVirt's virtual machines, by KubeVirt's own API.
+//! Operations on KubeVirt virtual machines through the KubeVirt API.
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
@@ -22,7 +22,7 @@ pub(crate) const OPERATIONS: [&str; 8] = [
     "remove-volume",
 ];
 
-/// What KubeVirt's API has below machines and their instances.
+/// KubeVirt's subresources of VMs and VM instances.
 const SUBRESOURCES: [&str; 7] = [
     "start",
     "stop",
@@ -36,7 +36,7 @@ const SUBRESOURCES: [&str; 7] = [
 const MACHINES: &str = "virtualmachines";
 const INSTANCES: &str = "virtualmachineinstances";
 
-/// Machines may be those of an earlier run.
+/// The grants cover all VMs, because a job may operate on VMs from an earlier run.
 pub(crate) fn grants() -> impl Iterator<Item = String> {
     let all = SUBRESOURCES.into_iter();
     all.map(|subresource| format!("update:*/{subresource}.subresources.kubevirt.io"))
@@ -49,7 +49,7 @@ pub(crate) fn changes_run_state(object: &Object) -> bool {
     )
 }
 
-/// Checks the variables of `inputVars`, which are the options of an operation. The error comes with the key.
+/// Validates `inputVars`, which holds the options of an operation. The error is the key and the reason.
 pub(crate) fn check(object: &Object) -> Result<(), (String, String)> {
     if !object.kube_virt_op.ends_with("-volume") {
         return Ok(());
@@ -80,7 +80,7 @@ fn is_on(object: &Object, option: &str) -> bool {
     value.is_some_and(|value| *value == true || value == "true")
 }
 
-/// Fails with `not-found` if a volume to add is not there.
+/// Builds the request for a KubeVirt operation. Fails with `not-found` if the volume to add does not exist.
 pub(crate) fn operation(
     work: Work<'_>,
     run_id: &str,
@@ -127,7 +127,7 @@ pub(crate) fn operation(
     })
 }
 
-/// KubeVirt's `AddVolumeOptions`, as kube-burner fills them in.
+/// Builds KubeVirt's `AddVolumeOptions` as kube-burner does.
 fn volume(object: &Object, namespace: &str) -> Result<Value, Failure> {
     let name = text(object, "volumeName");
     let is_there = |api_version: &str, kind: &str| match cluster::get(
@@ -162,14 +162,14 @@ fn volume(object: &Object, namespace: &str) -> Result<Value, Failure> {
     Ok(json!({"name": name, "disk": disk, "volumeSource": source}))
 }
 
-/// Waits for the next second. A restart shows only in the time since when the machine is ready, which the status has in
-/// whole seconds.
+/// Sleeps until the next full second. A restart is visible only in the `lastTransitionTime` of the VM's Ready
+/// condition, which has a resolution of one second.
 pub(crate) fn begin_second(start_unix_us: u64) -> Result<(), Failure> {
     let now_us = start_unix_us + run::now_ns() / 1000;
     run::sleep((1_000_000 - now_us % 1_000_000).div_ceil(1000))
 }
 
-/// Conditions to wait for after an operation that began at this time.
+/// Sets the conditions to wait for after an operation that started at `operation_unix_us`.
 pub(crate) fn awaited(object: &Object, mut awaited: Awaited, began_unix_us: u64) -> Awaited {
     let began = rfc3339::to_the_second(u128::from(began_unix_us / 1_000_000));
     let equals = |path: &str, value: Value| Check::new(path, Op::Equals, value);

@@ -1,28 +1,30 @@
-//! The benchmark `kube_burner`: runs kube-burner's configuration files as they are.
+//! The `kube_burner` benchmark: runs unmodified kube-burner configuration files.
 //!
 //! ```text
-//! file → source (Go template → YAML) → file (jobs with kube-burner's defaults) → check, notes → execute: one job after another
-//!   create (entry: a document of a template) ─ wait ─ churn │ others: delete, patch, read, kubevirt
-//!   preload: images, before the first job; observe: files without jobs
-//!   beside: hooks and watchers; measure: latencies; pace: one token bucket for the whole job; profiles: alerts and metrics
+//! loader (Go template → YAML) → config_file (jobs with kube-burner's defaults) → validate, warnings → execute (job by
+//! job)
+//!   create jobs: create, object_entry, wait, churn; delete, patch, read and kubevirt jobs: existing_objects
+//!   preload: pulls images before the first job; measure_only: files without jobs
+//!   hooks_and_watchers; measure: latencies; rate_limiter: one token bucket per job; profiles: alerts and metrics
 //! ```
 //!
-//! What is measured, by job:
+//! Results reported for each job:
 //!
 //! | kind | name | labels |
 //! | --- | --- | --- |
-//! | distribution | `pod_latency`, `vmi_latency`, `job_latency`, `pvc_latency`, …: from the first event of an object to the event with a condition | `job`, `condition` |
+//! | distribution | `pod_latency`, `vmi_latency`, `job_latency`, `pvc_latency`, …: from an object's first watch event to the event that shows the condition | `job`, `condition` |
 //! | metric, `seconds` | `job_start`, from the start of the run, and `job_elapsed` | `job`, `type`, `iterations`, `qps`, `burst` |
 //! | metric, `problems` | `job_problems` | the same |
-//! | distribution | `sent_to_ready` and similar times of the objects that a job creates | `job`, `kind` |
+//! | distribution | `sent_to_ready` and similar latencies of the objects that a job creates | `job`, `kind` |
 //!
-//! What differs from kube-burner: times are nanoseconds of this client; rates do not drift, and a rate that was not
-//! kept is reported; objects are followed by a watch instead of lists every second; everything is deleted at the end,
-//! except what existed before the run. A warning names what is not supported (indexers, measurements that need pods of
-//! their own).
+//! Differences from kube-burner: latencies are measured in nanoseconds with the client's clock; rates do not drift, and
+//! a missed target rate is reported; objects are tracked with a watch instead of a list every second; everything is
+//! deleted at the end, except objects that existed before the run. Unsupported features (indexers, measurements that
+//! need their own pods) cause a warning.
 //!
-//! Bugs of kube-burner 2.7.3 are not copied: after churn has deleted a namespace that several iterations share, it
-//! creates only some of them anew; it never runs `beforeChurn`; and it retries for hours what the server refuses.
+//! These bugs of kube-burner 2.7.3 are not reproduced: after churn has deleted a namespace that several iterations
+//! share, it recreates only some of the iterations; it never runs `beforeChurn`; and it retries rejected requests for
+//! hours.
 
 mod beside;
 mod check;

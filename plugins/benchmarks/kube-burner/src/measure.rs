@@ -1,5 +1,5 @@
-//! kube-burner's measurements: how long the objects of a job take to reach their conditions, even if the job did not
-//! create them itself.
+//! kube-burner's measurements: the time that a job's objects take to reach their conditions, including objects that the
+//! job did not create directly.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +34,7 @@ use services::Services;
 
 const SERVICES: &str = "serviceLatency";
 
-/// The global measurements, combined with the job's own.
+/// Merges the job's measurements into the global measurements.
 fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
     let mut merged = global.to_vec();
     for measurement in own {
@@ -65,18 +65,18 @@ fn merged(global: &[Measurement], own: &[Measurement]) -> Vec<Measurement> {
     merged
 }
 
-/// Objects that are followed for a measurement.
+/// The objects that are tracked for one measurement.
 struct Followed {
     measure: &'static Measure,
     tracker: Tracker,
-    /// Machines from whose creation the times count.
+    /// Trackers of the VMs from whose creation the latencies are measured.
     machines: Vec<Tracker>,
-    /// Number of objects that were there before.
+    /// Number of objects that existed before the measurement started.
     before: u64,
-    /// Their versions at that time, if the measurement counts objects that have changed since.
+    /// Resource versions of the pre-existing objects, if the measurement includes objects that have changed since.
     versions: Vec<String>,
     thresholds: Vec<Threshold>,
-    /// A job in whose namespaces the objects are; `None` for all that the tracker has.
+    /// Measure only objects in the namespaces of this job; `None` measures all tracked objects.
     within: Option<Job>,
 }
 
@@ -88,7 +88,7 @@ impl Followed {
         thresholds: &[Threshold],
     ) -> Result<Self, Failure> {
         let selector = &execution.measured_objects;
-        // Before the objects whose times count from them.
+        // Track the VMs first, because the latencies of the other objects are measured from their creation.
         let machines = measure.follow_machines(selector, job)?;
         let tracker = measure.follow(selector, job)?;
         let is_of_jobs = !execution.source.file.jobs.is_empty();
@@ -118,10 +118,10 @@ impl Followed {
         count
     }
 
-    /// Calls `each` for the measured objects: those created since the measurement began, and with `true` older ones that have
-    /// changed since.
+    /// Calls `visit` for each measured object. The second argument is false for objects created since the measurement
+    /// started, and true for older objects that have changed since.
     fn for_each(&self, mut each: impl FnMut(&Tracked, bool)) {
-        // kube-burner leaves out pods that were never ready.
+        // kube-burner omits pods that never became ready.
         let required = self.measure.document.map(|names| names.required);
         let milestones = self.tracker.counts().milestones;
         let required = milestones
@@ -135,7 +135,8 @@ impl Followed {
             let is_of_job = job.all(|job| namespaces::is_of(job, &object.namespace));
             let was_ready = || {
                 let stamp = required.and_then(|at| object.stamps.get(at));
-                // An instance that ran before the job changes when it is stopped, which is no start.
+                // A VMI that was running before the job also changes when it is stopped, which must not count as a
+                // start.
                 let is_instance = self.measure.kind == "VirtualMachineInstance";
                 stamp.is_some_and(|stamp| stamp.api_unix_us > 0 && (stamp.exact || !is_instance))
             };
@@ -146,7 +147,7 @@ impl Followed {
     }
 }
 
-/// `None` if the job does not measure when Services answer, or cannot.
+/// Starts probing Services. Returns `None` if the job does not measure `serviceLatency`, or if the probes cannot start.
 fn call_services(
     execution: &Execution<'_>,
     job: &Job,
@@ -176,7 +177,8 @@ fn call_services(
     }
 }
 
-/// Warns of a measurement that has failed, and returns a sentence if it has limits. Only an interruption ends the run.
+/// Warns that a measurement failed, and returns a threshold failure message if it has thresholds. Only an interruption
+/// ends the run.
 fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<String>, Failure> {
     if failure.code == "interrupted" {
         return Err(failure);
@@ -186,7 +188,7 @@ fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<Stri
     Ok(has_limits.then(|| format!("{name} is not measured, so its thresholds are not kept")))
 }
 
-/// Warns of thresholds that no job had objects for. kube-burner passes them, too.
+/// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run.
 pub(crate) fn note_unjudged(execution: &Execution<'_>) {
     let file = &execution.source.file;
     let of_jobs = file.jobs.iter().flat_map(|job| &job.measurements);
@@ -207,14 +209,14 @@ pub(crate) fn note_unjudged(execution: &Execution<'_>) {
     }
 }
 
-/// The measurements of a job, while it runs.
+/// The running measurements of a job.
 pub(crate) struct Measured {
     job: String,
-    /// Number of iterations of this step, if the job runs in steps.
+    /// Number of iterations in this step, if the job uses `incrementalLoad`.
     step: Option<u64>,
     /// True if the job waits for its objects to be ready.
     has_to_wait: bool,
-    /// Sentences about limits on measurements that are left out.
+    /// Failure messages for the thresholds of skipped measurements.
     unjudged: Vec<String>,
     followed: Vec<Followed>,
     growth: Option<Growth>,
@@ -224,7 +226,7 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
-    /// Begins to follow what the job's measurements are about.
+    /// Starts tracking the objects that the job's measurements need.
     pub(crate) fn start(
         execution: &Execution<'_>,
         work: Work<'_>,
@@ -244,7 +246,7 @@ impl Measured {
             name, thresholds, ..
         } in asked
         {
-            // The user was told before the first job that this is not measured.
+            // The user was already warned about unsupported measurements before the first job.
             if conditions(&name).is_none() && !thresholds.is_empty() {
                 unjudged.push(format!(
                     "{name} is not measured here, so its thresholds are not kept"
@@ -297,14 +299,14 @@ impl Measured {
         self.followed.is_empty() && self.pprof.is_none()
     }
 
-    /// Ends the watches, and reports. If the job was cut short, no limits are judged.
+    /// Stops the watches and reports the results. Thresholds are not evaluated if the job ended early.
     pub(crate) fn report(
         mut self,
         execution: &mut Execution<'_>,
         creation: Option<&Creation<'_>>,
         is_whole: bool,
     ) -> Result<(), Failure> {
-        // Profiles that wait in the host can keep the calls of Services from their replies.
+        // pprof requests that are queued in the host can delay the responses to Service probes.
         let intervals = self.pprof.as_mut().map_or(Ok(()), Pprof::end_intervals);
         if is_whole {
             intervals?;
@@ -348,7 +350,7 @@ impl Measured {
                 followed.tracker.report_objects();
                 documents::report(execution, &self, followed, &machines);
             }
-            // Without such objects, the job had nothing to measure.
+            // Without objects of this kind, the job had nothing to measure.
             if followed.count() > 0 {
                 execution.measured_names.insert(followed.measure.name);
                 for missed in self.judge(followed, &machines, is_whole)? {
@@ -361,7 +363,7 @@ impl Measured {
             .map_or(Ok(()), |pprof| pprof.collect("end"))
     }
 
-    /// Reports the times of each condition. Returns sentences about limits that were not kept.
+    /// Reports the latencies of each condition. Returns a message for each failed threshold.
     fn judge(
         &self,
         followed: &Followed,
@@ -376,12 +378,12 @@ impl Measured {
             within,
             ..
         } = followed;
-        // The tracker's own statistics would count objects from before the job as missing, and know no machines.
+        // The tracker's statistics would count pre-existing objects as missing, and cannot measure from VM creation.
         let has_own_statistics = *before == 0 && machines.is_empty() && within.is_none();
         let counts = tracker.counts();
         let mut missed = Vec::new();
         for (name, condition) in measure.conditions {
-            // An object without a machine counts from its own creation.
+            // An object without a VM is measured from its own creation.
             if *condition == "seen" && machines.is_empty() {
                 continue;
             }
@@ -405,7 +407,7 @@ impl Measured {
                 continue;
             }
             if reached.is_none_or(|count| count.reached == 0) {
-                // A threshold of `Lost` is kept if no claim was lost.
+                // A threshold on `Lost` passes if no PVC was lost.
                 let own = own.iter().filter(|_| *name != "Lost");
                 missed.extend(own.map(|threshold| {
                     format!(
@@ -438,7 +440,7 @@ impl Measured {
         Ok(missed)
     }
 
-    /// Waits until these watches have seen what the job waited for.
+    /// Waits until the measurement watches have received the events that the job waited for.
     fn catch_up(&self, creation: Option<&Creation<'_>>) -> Result<(), Failure> {
         let awaited = self.followed.iter();
         let awaited = awaited.filter(|followed| !followed.measure.awaited.is_empty());

@@ -1,5 +1,5 @@
-//! Namespaces of jobs. A namespace from before the run is used, but neither it nor its earlier objects are ever
-//! deleted.
+//! The namespaces of jobs. A namespace that existed before the run is reused, but neither the namespace nor its earlier
+//! objects are ever deleted.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,16 +12,16 @@ use crate::{
     pace::Limiter,
 };
 
-/// Namespaces that jobs use.
+/// The namespaces that jobs use.
 #[derive(Default)]
 pub(crate) struct Namespaces {
     /// The job that created each namespace; `None` if it existed before the run.
     creators: BTreeMap<String, Option<String>>,
-    /// True once a template has created a namespace, which a later job may use as its own.
+    /// True once a template has created a namespace, which a later job may then use as its job namespace.
     pub(crate) may_be_of_template: bool,
 }
 
-/// Namespaces of all iterations, with those of the last step of `incrementalLoad`.
+/// Returns the namespaces of all iterations, including those of the last `incrementalLoad` step.
 pub(crate) fn all_of(work: Work<'_>) -> BTreeSet<String> {
     let last = work.job.most_iterations().saturating_sub(1);
     let step = work.job.iterations_per_namespace.max(1);
@@ -38,7 +38,7 @@ pub(crate) fn name_of(work: Work<'_>, iteration: u64) -> String {
     }
 }
 
-/// Number of the namespace of an iteration.
+/// Returns the index of an iteration's namespace.
 pub(crate) fn number_of(work: Work<'_>, iteration: u64) -> u64 {
     if work.job.namespaced_iterations {
         iteration / work.job.iterations_per_namespace.max(1)
@@ -47,7 +47,7 @@ pub(crate) fn number_of(work: Work<'_>, iteration: u64) -> u64 {
     }
 }
 
-/// True for a namespace of the job's iterations.
+/// True if the namespace belongs to one of the job's iterations.
 pub(crate) fn is_of(job: &Job, namespace: &str) -> bool {
     let Some(number) = namespace.strip_prefix(job.namespace_prefix()) else {
         return false;
@@ -67,7 +67,7 @@ impl Namespaces {
         self.creators.contains_key(name)
     }
 
-    /// True if a job uses a namespace from before the run.
+    /// True if a job uses a namespace that existed before the run.
     pub(crate) fn has_found(&self) -> bool {
         self.creators.values().any(Option::is_none)
     }
@@ -85,7 +85,7 @@ impl Namespaces {
             .collect()
     }
 
-    /// Creates a namespace at the limiter's pace, unless it is there.
+    /// Creates a namespace unless it exists, subject to the rate limiter.
     pub(crate) fn ensure(
         &mut self,
         name: &str,
@@ -107,7 +107,7 @@ impl Namespaces {
         labels.extend(own.map(|(key, value)| label(key, text(value))));
         let creator = loop {
             match create(name, &labels, job) {
-                // The host answers with success for a namespace that the run has created before.
+                // The host reports success for a namespace that this run has already created.
                 Ok(()) if self.may_be_of_template => {
                     let creator = &stored(name)?["metadata"]["labels"][JOB_LABEL];
                     break Some(creator.as_str().unwrap_or(&job.name).to_owned());
@@ -144,7 +144,7 @@ impl Namespaces {
         namespaces::wait_gone(names, deadline, problems)
     }
 
-    /// Forgets a namespace that a job of type `delete` has deleted.
+    /// Forgets a namespace that a `delete` job has deleted.
     pub(crate) fn forget(&mut self, name: &str) {
         self.creators.remove(name);
     }
@@ -170,7 +170,7 @@ fn create(name: &str, labels: &[Label], job: &Job) -> Result<(), Failure> {
 fn stored(name: &str) -> Result<Value, Failure> {
     match cluster::get(&Kind::new("v1", "Namespace"), "", name) {
         Ok(namespace) => Ok(serde_json::from_str(&namespace).unwrap_or_default()),
-        // The namespace has gone since its name was found to be taken.
+        // The namespace was deleted after the create request reported a conflict.
         Err(failure) if failure.code == "not-found" => {
             Ok(json!({"metadata": {"deletionTimestamp": ""}}))
         }

@@ -1,4 +1,4 @@
-//! Warnings before the run about what a file asks for and kperf-host does not do.
+//! Warnings, reported before the run, about settings in the file that kperf-host does not support.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +11,7 @@ use crate::{
     measure,
 };
 
-/// Keys without effect: `--output` decides where results go, and the host cleans up.
+/// Keys that have no effect: `--output` determines where the results are written, and the host cleans up.
 const WITHOUT_EFFECT: &[&str] = &[
     "indexerConfig",
     "gc",
@@ -21,7 +21,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "cleanup",
     "uuid",
     "runid",
-    // Keys of `metricsEndpoints`; `--prometheus` says how to reach the Prometheus.
+    // Keys of `metricsEndpoints`. `--prometheus` configures the connection to Prometheus.
     "indexer",
     "skipTLSVerify",
     "token",
@@ -40,7 +40,7 @@ const WITHOUT_EFFECT: &[&str] = &[
     "timeseriesIndexer",
 ];
 
-/// Keys of earlier versions of kube-burner, each with what replaced it.
+/// Keys of earlier kube-burner versions, each with its replacement.
 const FORMER: &[(&str, &str)] = &[
     ("churn", "churnConfig"),
     ("churnCycles", "churnConfig.cycles"),
@@ -52,7 +52,7 @@ const FORMER: &[(&str, &str)] = &[
 ];
 
 impl File {
-    /// A sentence for each measurement that is left out, beginning with its name.
+    /// Returns a warning for each unsupported measurement. Each warning starts with the measurement's name.
     pub fn not_measured(&self) -> BTreeSet<String> {
         let of_jobs = self.jobs.iter().flat_map(|job| &job.measurements);
         let all = self.global.measurements.iter().chain(of_jobs);
@@ -76,10 +76,10 @@ impl File {
         .collect()
     }
 
-    /// A sentence for everything else that is left out.
+    /// Returns warnings about all other differences from kube-burner's behaviour.
     pub fn left_out(&self) -> Vec<String> {
         let is_on = |key: &str| self.global.rest.get(key) == Some(&Value::Bool(true));
-        // kube-burner runs these hooks after its own clean-up. Here the host cleans up, when the benchmark has ended.
+        // kube-burner runs these hooks after its own cleanup. Here, the host cleans up after the benchmark has ended.
         let after_all = self.jobs.iter().filter(|job| !job.gc && is_on("gcMetrics"));
         let hooks = after_all.flat_map(|job| &job.hooks);
         let hooks = hooks.filter(|hook| hook.when == "afterCleanup");
@@ -99,7 +99,7 @@ impl File {
         hooks.chain(owners).collect()
     }
 
-    /// Keys that the types of this crate do not have, by their places, such as `jobs[0].`.
+    /// Returns the keys that this crate's types do not declare, grouped by path prefix, such as `jobs[0].`.
     fn other_keys(&self) -> Vec<(String, &Map<String, Value>)> {
         let mut keys = vec![
             (String::new(), &self.rest),
@@ -124,10 +124,10 @@ impl File {
         keys
     }
 
-    /// Refuses keys that kube-burner does not have: a misspelt one would do nothing.
+    /// Rejects keys that kube-burner does not have, because a misspelt key would be silently ignored.
     pub(crate) fn check_keys(&self) -> Result<(), Failure> {
         for (place, rest) in self.other_keys() {
-            // Earlier versions of kube-burner looked at the other keys of churn only if this one was true.
+            // Earlier kube-burner versions read the other churn keys only if `churn` was true.
             let has_no_churn = rest.get("churn") == Some(&Value::Bool(false));
             for key in rest.keys() {
                 let is_known =

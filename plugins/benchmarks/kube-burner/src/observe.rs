@@ -1,4 +1,5 @@
-//! Files without jobs: they measure what others do to a cluster, like `kube-burner measure`, or only look at its health.
+//! Files without jobs. Like `kube-burner measure`, they measure what other clients do to a cluster, or only check its
+//! health.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -15,9 +16,9 @@ use crate::{
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub(crate) struct Observe {
     duration: Duration,
-    /// As kubectl's `--selector`; empty = all objects.
+    /// A label selector in the syntax of kubectl's `--selector`; empty = all objects.
     pub(crate) selector: String,
-    /// Name of the measurements, as if a job had it.
+    /// The job name under which the measurements are reported.
     job_name: String,
 }
 
@@ -46,7 +47,7 @@ pub(crate) fn check(file: &File) -> Result<(), Failure> {
     }
 }
 
-/// What a file without jobs does.
+/// Describes what a file without jobs does.
 pub(crate) fn described(file: &File) -> String {
     let measurements = file.global.measurements.iter();
     let names: Vec<&str> = measurements.map(|one| &*one.name).collect();
@@ -62,7 +63,7 @@ pub(crate) fn described(file: &File) -> String {
     format!("measure {} of {objects} for {duration}", names.join(", "))
 }
 
-/// Measures until the time is over, or the user ends it.
+/// Measures until the duration has elapsed or the user interrupts the run.
 pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
     let file = &execution.source.file;
     if file.global.measurements.is_empty() {

@@ -1,4 +1,4 @@
-//! Jobs that handle existing objects: delete, patch, read, and KubeVirt's operations.
+//! Jobs that operate on existing objects: delete, patch, read and kubevirt.
 
 use std::collections::BTreeSet;
 
@@ -32,7 +32,7 @@ pub(crate) fn run(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), F
     Ok(())
 }
 
-/// `executionMode: sequential`: each iteration goes through all kinds, and waits after a kind or after the iteration.
+/// `executionMode: sequential`: each iteration handles all kinds, and waits after each kind or after the iteration.
 fn one_after_the_other(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Failure> {
     let job = work.job;
     let deletes = job.job_type == "delete";
@@ -65,7 +65,8 @@ fn one_after_the_other(execution: &mut Execution<'_>, work: Work<'_>) -> Result<
     Ok(())
 }
 
-/// `executionMode: parallel`: all iterations of a kind come before the next kind, with the objects that were there first.
+/// `executionMode: parallel`: all iterations of one kind run before the next kind. The objects are selected once, at
+/// the start.
 fn all_at_once(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Failure> {
     let job = work.job;
     let objects = job.objects.iter();
@@ -78,7 +79,7 @@ fn all_at_once(execution: &mut Execution<'_>, work: Work<'_>) -> Result<(), Fail
     wait_for_all(execution, work, &applied)
 }
 
-/// Finds objects. kube-burner's client counts the list in the job's pace.
+/// Selects the objects of an entry. As with kube-burner's client, the list counts against the job's rate limit.
 fn find(execution: &mut Execution<'_>, work: Work<'_>, object: &Object) -> Result<Found, Failure> {
     execution.limiter.wait()?;
     let found = Found::by(&kind_of(work, object), &object.selector())?;
@@ -132,7 +133,7 @@ fn apply<'a>(
     })
 }
 
-/// The time from which changes of the objects count as those of the operation.
+/// Returns the time from which changes to the objects are attributed to the operation.
 fn begin(execution: &Execution<'_>, object: &Object) -> Result<u64, Failure> {
     if matches!(&*object.kube_virt_op, "restart" | "migrate") {
         kubevirt::begin_second(execution.start_unix_us)?;
@@ -224,8 +225,8 @@ fn wait_for_all(
     Ok(())
 }
 
-/// `later` are the entries that were applied after `entry`. A VM that they have unpaused or stopped, for example, will never
-/// reach the condition of `entry` again.
+/// Waits for the objects of `entry`. `later` holds the entries that were applied after it. A VM that they unpaused or
+/// stopped, for example, will never reach the condition of `entry` again.
 fn wait(
     execution: &mut Execution<'_>,
     work: Work<'_>,
@@ -252,7 +253,7 @@ fn wait(
     }
 }
 
-/// `None` if there is no template: a warning before the run says that the file is missing.
+/// Returns `None` if there is no template. The missing file is reported as a warning before the run.
 fn patch(
     work: Work<'_>,
     run_id: &str,

@@ -1,16 +1,18 @@
-//! The pace of a job. As in kube-burner, all its requests share one token bucket, in however many bulks they are sent.
+//! The rate limiter of a job. As in kube-burner, all requests of a job share one token bucket, across all bulk
+//! operations.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{changes, meanwhile, ms};
 
 use crate::file::Job;
 
-/// Operations handed over in one call.
+/// Number of operations passed to the host in one call.
 const BATCH: usize = 64;
-/// While a measurement has work, operations are handed over only so long before they are due: a full bulk would block it.
+/// While a measurement needs polling, operations are queued at most this long before their scheduled time, because a
+/// full bulk queue would block the polling.
 const AHEAD_NS: u64 = 1_000_000_000;
 
-/// A token bucket that uses the clock of the run.
+/// A token bucket that uses the run's clock.
 #[derive(Debug)]
 pub(crate) struct Limiter {
     interval_ns: f64,
@@ -20,7 +22,7 @@ pub(crate) struct Limiter {
 }
 
 impl Limiter {
-    /// The job's limits, or client-go's defaults if it sets none.
+    /// Uses the job's `qps` and `burst`, or client-go's defaults if they are not set.
     pub(crate) fn of(job: &Job) -> Self {
         Self {
             interval_ns: 1e9 / job.per_sec(),
@@ -29,7 +31,7 @@ impl Limiter {
         }
     }
 
-    /// Takes a token. Returns the time from which the token may be used.
+    /// Reserves a token. Returns the time from which the token may be used.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
@@ -55,7 +57,7 @@ fn sleep_until(at_ns: u64) -> Result<(), Failure> {
     }
 }
 
-/// A bulk of operations at the pace of a limiter; one phase of the report.
+/// A rate-limited bulk operation. It appears as one phase in the report.
 pub(crate) struct PacedBulk {
     name: String,
     bulk: Bulk,
@@ -67,7 +69,7 @@ pub(crate) struct PacedBulk {
 }
 
 impl PacedBulk {
-    /// `total` only serves to show progress.
+    /// `total` is used only to display progress.
     pub(crate) fn new(name: String, total: u64) -> Self {
         Self {
             bulk: Bulk::new(&BulkOptions::scheduled(&name)),
@@ -120,14 +122,14 @@ impl PacedBulk {
         sleep_until(self.last_due_ns)
     }
 
-    /// Waits for all operations; returns a sentence about failures, if there were some.
+    /// Waits for all operations. Also returns a message if any of them failed.
     pub(crate) fn finish(
         mut self,
         limiter: &mut Limiter,
     ) -> Result<(BulkOutcome, Option<String>), Failure> {
         self.flush(limiter)?;
         if meanwhile::is_set() {
-            // After an interruption, the bulk is finished all the same, so that it is in the report.
+            // Finish the bulk operation even after an interruption, so that it appears in the report.
             sleep_until(self.last_due_ns).ok();
         }
         let outcome = self.bulk.finish()?;

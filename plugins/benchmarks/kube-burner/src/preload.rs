@@ -1,5 +1,5 @@
-//! Pulls the images of jobs before the first job runs, as kube-burner does, so that no measured time includes it: a
-//! DaemonSet has a container for each image, and goes once all nodes have them.
+//! Pre-pulls the images of all jobs before the first job, as kube-burner does, so that the measured latencies exclude
+//! image pulls. A DaemonSet has one container per image, and is deleted once all nodes have the images.
 
 use std::collections::BTreeSet;
 
@@ -12,16 +12,16 @@ use crate::{
     file::selector,
 };
 
-/// Between two looks at the pods.
+/// Interval between checks of the pods.
 const LOOK_MS: u64 = 200;
-/// Without a controller for DaemonSets, the job's `preLoadPeriod` would pass for nothing.
+/// Time to wait for the DaemonSet controller. Without one, the whole `preLoadPeriod` would be wasted.
 const LONGEST_UNSEEN_NS: u64 = 30_000_000_000;
 const LONGEST_LEAVING_MS: u64 = 60_000;
-/// Nodes that kwok plays pull nothing. The second type is that of kperf-host's own node pools.
+/// Values of the `type` label of kwok nodes, which pull no images. kperf-host's own node pools use the second value.
 const VIRTUAL: [&str; 2] = ["kwok", "kperf-virtualnodes"];
 
 pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failure> {
-    // kube-burner draws the number. It must differ between runs of the same seed.
+    // kube-burner uses a random number. The number must differ between runs with the same seed.
     let namespace = format!("preload-kube-burner-{:05}", context.start_unix_us % 100_000);
     for work in works.iter().filter(|work| is_due(work)) {
         let job = &work.job.name;
@@ -63,9 +63,9 @@ pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failu
 }
 
 enum Pulled {
-    /// The number of nodes, which have all images.
+    /// All images were pulled on this number of nodes.
     To(u64),
-    /// Why some images are missing. The run goes on.
+    /// Some images are missing for this reason. The run continues.
     Not(String),
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn is_due(work: &Work<'_>) -> bool {
     work.job.pre_load_images && work.job.job_type == "create"
 }
 
-/// Images of the job's first objects. As in kube-burner, those of init containers do not count.
+/// Returns the images of the job's first objects. As in kube-burner, init containers are ignored.
 pub(crate) fn images(work: Work<'_>, run_id: &str) -> Result<BTreeSet<String>, Failure> {
     let mut images = BTreeSet::new();
     for template in work.templates.iter().flatten() {
@@ -98,7 +98,7 @@ pub(crate) fn images(work: Work<'_>, run_id: &str) -> Result<BTreeSet<String>, F
     Ok(images)
 }
 
-/// False if there are only virtual nodes. True if the user may not list nodes.
+/// Returns false if there are only virtual nodes, and true if the user lacks the permission to list nodes.
 fn has_nodes(work: &Work<'_>) -> Result<bool, Failure> {
     let real = format!("type notin ({})", VIRTUAL.join(","));
     let nodes = Kind::new("v1", "Node");
@@ -171,7 +171,7 @@ fn on_all_nodes(
     }
 }
 
-/// The number of nodes that the DaemonSet is for; `None` until its controller has counted them.
+/// Returns the DaemonSet's desired number of nodes, or `None` until its controller has set the status.
 fn wanted(set: &Tracked) -> Option<u64> {
     let mut numbers = set.captures.iter().map(|text| text.parse::<u64>());
     let observed = numbers.next()?;
@@ -185,7 +185,7 @@ fn daemon_set(work: Work<'_>, images: &BTreeSet<String>, namespace: &str) -> Val
         json!({
             "name": format!("pull-{at}"),
             "image": image,
-            // No program may run: the container fails to start once its image is there.
+            // No program may run: the container fails to start once its image is pulled.
             "command": ["override", "command"],
             "imagePullPolicy": "Always",
         })
@@ -216,14 +216,14 @@ fn daemon_set(work: Work<'_>, images: &BTreeSet<String>, namespace: &str) -> Val
     })
 }
 
-/// Number of images that nodes have, over all nodes.
+/// Returns the number of pulled images, summed over all nodes.
 fn pulled(pods: &Tracker) -> u64 {
     let statuses = workload::tracked::objects(pods).map(|pod| workload::tracked::capture(&pod, 0));
     let statuses = statuses.filter_map(|list| serde_json::from_value::<Vec<Value>>(list).ok());
     statuses.flatten().filter(is_pulled).count() as u64
 }
 
-/// True if a container has got as far as it can without a program to run.
+/// True if a container has progressed as far as it can without a valid command.
 fn is_pulled(status: &Value) -> bool {
     let name = status["name"].as_str().unwrap_or_default();
     let state = &status["state"];
@@ -236,7 +236,7 @@ fn is_pulled(status: &Value) -> bool {
             || !is_pulling.contains(&waits_for))
 }
 
-/// Deletes the namespace. If it stays for long, the host tries again after the run.
+/// Deletes the namespace. If the deletion times out, the host retries it after the run.
 fn remove(namespace: &str) -> Result<(), Failure> {
     cluster::delete_namespace(namespace)?;
     match cluster::wait_namespaces_gone(&[namespace.to_owned()], LONGEST_LEAVING_MS) {
@@ -252,7 +252,7 @@ fn remove(namespace: &str) -> Result<(), Failure> {
 mod tests {
     use super::*;
 
-    /// The states that `isImagePulled` of kube-burner 2.7.3 tells apart.
+    /// Covers the states that `isImagePulled` in kube-burner 2.7.3 distinguishes.
     #[test]
     fn an_image_is_there_once_its_container_tried_to_start() {
         let is_pulled = |name: &str, state: Value, restarts: u64| {

@@ -1,7 +1,7 @@
-//! Alert profiles and metrics profiles that `metricsEndpoints` name, judged by the Prometheus of `--prometheus`.
+//! Alert and metrics profiles from `metricsEndpoints`, evaluated against the Prometheus server of `--prometheus`.
 //!
-//! An alert fires when its expression had a value at any step of a job; of a metric the mean over each job is reported,
-//! and of an `instant` one its value at the end.
+//! An alert fires if its expression returns a value at any step during a job. For a metric, the mean over each job is
+//! reported; for an `instant` metric, the value at the end of the job.
 
 use std::collections::BTreeMap;
 
@@ -11,15 +11,15 @@ use workload::{Problems, invalid, label, manifest};
 
 use crate::{file::File, search_path::SearchPath, source::ReadFile};
 
-/// Between two looks at an expression; kube-burner's default.
+/// kube-burner's default step of range queries.
 const STEP_S: u64 = 30;
 /// Maximum number of a metric's series that are reported for each job.
 const MOST_SERIES: usize = 1000;
 
-/// When a job ran, by the clock of the run.
+/// The time range of a job on the run's clock.
 pub(crate) struct Window {
     pub(crate) job: String,
-    /// False for a job with `skipIndexing`, of which only alerts are judged.
+    /// False for a job with `skipIndexing`, for which only alerts are evaluated.
     pub(crate) has_metrics: bool,
     pub(crate) start_ns: u64,
     pub(crate) end_ns: u64,
@@ -50,14 +50,14 @@ struct Query {
     instant: bool,
     /// Report the value at the start of the job, too.
     capture_start: bool,
-    /// The `step` of the endpoint; 0 = [`STEP_S`].
+    /// The `step` of the endpoint; 0 = [`DEFAULT_STEP_S`].
     #[serde(skip)]
     step_s: u64,
 }
 
 #[derive(Debug, Default)]
 pub(crate) struct Profiles {
-    /// Variables of the queries, besides `elapsed`.
+    /// Template variables of the queries, in addition to `elapsed`.
     pub(crate) environment: BTreeMap<String, String>,
     /// Names of the profiles, as in the configuration.
     names: Vec<String>,
@@ -100,7 +100,7 @@ impl Profiles {
         Ok(profiles)
     }
 
-    /// Warns if there is no Prometheus to ask. With one, refuses a profile that is not there, as kube-burner does.
+    /// Warns if no Prometheus server is configured. Otherwise rejects a missing profile, as kube-burner does.
     pub(crate) fn check(&mut self) -> Result<(), Failure> {
         if self.names.is_empty() {
             return Ok(());
@@ -128,7 +128,7 @@ impl Profiles {
         }
     }
 
-    /// Evaluates the profiles over the time of each job.
+    /// Evaluates the profiles over each job's time range.
     pub(crate) fn judge(&self, windows: &[Window], problems: &mut Problems) -> Result<(), Failure> {
         for window in windows {
             let mut alerts = Vec::new();
@@ -184,7 +184,7 @@ impl Profiles {
 }
 
 impl Query {
-    /// The expression over the time of a job that has ended before `now_ns`.
+    /// Returns the expression evaluated over the time range of a job that ended before `now_ns`.
     fn over(
         &self,
         window: &Window,
@@ -195,20 +195,20 @@ impl Query {
         let function = match (&*self.expr, self.instant) {
             ("", true) => return self.at(window, ago_ns, environment),
             ("", false) => "avg_over_time",
-            // Other functions drop the names of metrics, and fail for series that differ only in these.
+            // Other functions drop the metric name, and fail for series that differ only by name.
             _ => "last_over_time",
         };
         let expression = self.rendered(window, environment)?;
         let (length, ago) = (window.length_s(), seconds(ago_ns));
         let step = if self.step_s > 0 { self.step_s } else { STEP_S };
-        // With a step longer than the job, no moment of the job might be looked at.
+        // A step longer than the job might have no evaluation point within the job.
         let step = step.min(length);
         Ok(format!(
             "{function}(({expression})[{length}s:{step}s] offset {ago}s)"
         ))
     }
 
-    /// The expression at a moment of the past.
+    /// Returns the expression evaluated at an instant `ago_ns` in the past.
     fn at(
         &self,
         window: &Window,
@@ -228,7 +228,7 @@ impl Query {
         environment: &BTreeMap<String, String>,
     ) -> Result<String, Failure> {
         let length = window.length_s();
-        // For alerts, kube-burner uses whole minutes. For a short job that gives 0, a range that Prometheus refuses.
+        // kube-burner uses whole minutes for alerts. For a short job that would be 0, a range that Prometheus rejects.
         let elapsed = match length / 60 {
             minutes if minutes > 0 && !self.expr.is_empty() => format!("{minutes}m"),
             _ => format!("{length}s"),

@@ -1,4 +1,4 @@
-//! Finds the files that a configuration names: templates, alert profiles and metrics profiles.
+//! Finds the files that a configuration references: templates, alert profiles and metrics profiles.
 
 use kperf_sdk::Failure;
 use workload::paths;

@@ -27,11 +27,11 @@ use crate::{
 #[derive(Clone, Debug)]
 pub struct Source {
     pub file: File,
-    /// Templates of each job's objects; `None` for an object without one, or without replicas.
+    /// The templates of each job's objects; `None` for an object that has no template or no replicas.
     pub templates: Vec<Vec<Option<ObjectTemplate>>>,
-    /// Sentences about what is left out.
+    /// Warnings about settings that are ignored or behave differently from kube-burner.
     pub notes: Vec<String>,
-    /// Missing files of patches, without which kube-burner does not start.
+    /// A message for each missing patch file. kube-burner does not start if a patch file is missing.
     pub missing: Vec<String>,
     /// Add every measured object to the report.
     pub report_objects: bool,
@@ -39,7 +39,7 @@ pub struct Source {
 
 pub type ReadFile<'r> = &'r (dyn Fn(&str) -> Result<String, Failure> + Sync);
 
-/// Mappings whose values are always texts, even if they look like numbers.
+/// Mappings whose values are always strings, even if they look like numbers.
 const TEXTS: [&str; 5] = [
     "labelSelector",
     "nodeAffinity",
@@ -71,7 +71,7 @@ pub fn read(
     let rendered = template
         .render(&variables(config, context, read_file)?, &options)
         .map_err(|error| invalid("config", error))?;
-    // If templates changed the text, line numbers are those of the rendered text: say so.
+    // If rendering changed the text, line numbers refer to the rendered text, and messages mention that.
     let shown = if rendered == text {
         path.clone()
     } else {
@@ -102,7 +102,7 @@ pub fn read(
         if waits_at_end {
             (job.wait_when_finished, job.pod_wait) = (false, false);
         }
-        // Every job needs a name, because its objects are found by it.
+        // Every job needs a name, because its objects are selected by the name.
         if job.name.is_empty() {
             job.name = format!("job-{at}");
         }
@@ -116,7 +116,7 @@ pub fn read(
         }
     }
     check::all(&file).map_err(placed)?;
-    // Without the key, the file measures what others do.
+    // Without the `jobs` key, the file only measures the activity of other clients.
     if names_jobs && file.jobs.is_empty() {
         let message = "there are none; leave the key out to measure what others do";
         return Err(placed(invalid("jobs", message)));
@@ -159,8 +159,8 @@ fn referenced_files(file: &File) -> BTreeSet<&String> {
         .collect()
 }
 
-/// A warning for each expression whose variable is empty because its name stands nowhere: the host tells only those
-/// variables of the environment that the files name.
+/// Returns a warning for each expression that is empty because the name of its environment variable is computed and
+/// appears in no file. The host passes only those environment variables whose names appear in the files.
 fn unnamed(texts: &[&Template], unknown: &BTreeSet<String>) -> Vec<String> {
     let is_named = |name: &&String| texts.iter().any(|text| text.contains(name));
     let names: Vec<&str> = unknown
@@ -185,7 +185,7 @@ fn unnamed(texts: &[&Template], unknown: &BTreeSet<String>) -> Vec<String> {
     notes.collect()
 }
 
-/// Functions for templates, and what templates can learn about their surroundings.
+/// Returns the template functions, with the seed, clock and environment that templates can access.
 fn functions(
     config: &Config,
     context: &RunContext,
@@ -208,8 +208,8 @@ fn functions(
     kube_burner::functions(&outside, Arc::new(read))
 }
 
-/// Variables for the template of the configuration file: the environment's, those of the user's file and of flags, and the
-/// run's name.
+/// Returns the variables for the configuration file's template: the environment, the user data file, variables from
+/// flags, and the run ID.
 fn variables(
     config: &Config,
     context: &RunContext,
@@ -235,7 +235,8 @@ fn variables(
     Ok(variables.into())
 }
 
-/// Refuses keys that stand twice, as kube-burner does in its own files. Objects are read as the API server reads them.
+/// Rejects duplicate keys, as kube-burner does in its own files. Object manifests are parsed as the API server parses
+/// them.
 fn no_key_twice(key: &str, path: &str, text: &str) -> Result<(), Failure> {
     match key_twice(text) {
         Some(twice) => Err(invalid(key, format!("{path}: {twice}"))),
@@ -243,7 +244,7 @@ fn no_key_twice(key: &str, path: &str, text: &str) -> Result<(), Failure> {
     }
 }
 
-/// The file with other values in the places that `set` names.
+/// Applies the overrides in `set` to the document.
 fn with_set(document: Node, set: &Map<String, Value>) -> Result<Node, Failure> {
     if set.is_empty() {
         return Ok(document);
@@ -255,7 +256,7 @@ fn with_set(document: Node, set: &Map<String, Value>) -> Result<Node, Failure> {
     Ok(Node::from(&value))
 }
 
-/// Replaces the value at `jobs.0.name`.
+/// Replaces the value at a path such as `jobs.0.name`.
 fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
     let mut at = document;
     for key in path.split('.') {
@@ -278,7 +279,7 @@ fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
             }
         };
     }
-    // `--set jobs.0.qps=5` arrives as nested objects, one for each word.
+    // `--set jobs.0.qps=5` arrives as nested objects, one per path segment.
     if let (Value::Object(_) | Value::Array(_), Value::Object(fields)) = (&*at, value) {
         let mut fields = fields.iter();
         return fields.try_for_each(|(key, value)| put(at, key, value));
@@ -287,7 +288,7 @@ fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
     Ok(())
 }
 
-/// Reads the templates of each job's objects. Also returns a sentence for each patch without a file.
+/// The templates of each job's objects, and a message for each missing patch file.
 type Templates = (Vec<Vec<Option<ObjectTemplate>>>, Vec<String>);
 
 fn templates(
@@ -330,7 +331,7 @@ fn templates(
     Ok((templates, missing))
 }
 
-/// `None` if the object needs no template, or is a patch without a file.
+/// Returns `None` if the object needs no template, or if it is a patch whose file is missing.
 fn text_of(
     job: &Job,
     search_path: &SearchPath,

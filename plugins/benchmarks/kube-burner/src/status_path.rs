@@ -1,7 +1,7 @@
 //! `customStatusPaths`: jq filters on an object's status, translated to conditions on its fields.
 //!
-//! Such filters may have fields, `[]` with `select(.field == "text")`, `tostring`, `ascii_downcase`, and parentheses.
-//! Any other filter is refused before the run.
+//! A filter may use fields, `[]` with `select(.field == "text")`, `tostring`, `ascii_downcase` and parentheses. Any
+//! other filter is rejected before the run.
 
 use serde_json::Value;
 use workload::readiness::{Check, Op};
@@ -20,7 +20,7 @@ enum Step {
     Downcase,
 }
 
-/// The condition that a filter prints the wanted text. The error says what in the filter is not supported.
+/// Converts a filter and its expected output to a check. The error names the unsupported part of the filter.
 pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
     let mut rest = &*status.key;
     let mut steps = Vec::new();
@@ -42,7 +42,7 @@ pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
                 (Some(Step::Select(field, value)), _) => {
                     path.push_str(&format!("/[{field}={value}]"));
                 }
-                // Any element will do: pick one that has the wanted value.
+                // Any element may match: look for an element with the expected value.
                 (Some(Step::Field(name)), None) => {
                     path.push_str(&format!("/[{name}={}]", status.value));
                     return Ok(Check {
@@ -62,7 +62,7 @@ pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
     ))
 }
 
-/// Values of a field that are printed as a text.
+/// Returns the field values for which the filter prints `text`.
 fn accepted(text: &str, is_printed: bool, is_lower: bool) -> Vec<Value> {
     let mut texts = vec![text.to_owned()];
     if is_lower {
@@ -87,7 +87,7 @@ fn not_understood(rest: &str) -> String {
     format!("`{rest}` is not understood")
 }
 
-/// Reads steps up to the end, or up to an unmatched closing parenthesis.
+/// Parses steps up to the end or an unmatched closing parenthesis.
 fn filter(rest: &mut &str, steps: &mut Vec<Step>) -> Result<(), String> {
     loop {
         *rest = rest.trim_start();
@@ -98,7 +98,7 @@ fn filter(rest: &mut &str, steps: &mut Vec<Step>) -> Result<(), String> {
             filter(rest, steps)?;
             expect(rest, ")")?;
         } else if take(rest, "|") || take(rest, "// []") || take(rest, "//[]") {
-            // These change nothing here: a missing list has no elements either way.
+            // These tokens have no effect here: a missing list has no elements either way.
         } else if take(rest, "select(") {
             steps.push(selection(rest)?);
         } else if take(rest, "tostring") {
@@ -126,7 +126,7 @@ fn filter(rest: &mut &str, steps: &mut Vec<Step>) -> Result<(), String> {
     }
 }
 
-/// Reads the rest of a `select(`, such as `.type == "Ready")`.
+/// Parses the remainder of a `select(`, such as `.type == "Ready")`.
 fn selection(rest: &mut &str) -> Result<Step, String> {
     expect(rest, ".")?;
     let field = word(rest, is_of_name)?;
@@ -169,7 +169,7 @@ fn word(rest: &mut &str, is_of_word: impl Fn(char) -> bool) -> Result<String, St
 fn quoted(rest: &mut &str) -> Result<String, String> {
     let inside = rest.strip_prefix('"').and_then(|text| text.split_once('"'));
     match inside {
-        // A `]` in the text would end the path's step too early.
+        // A `]` in the text would end the path segment too early.
         Some((text, after)) if !text.contains(['\\', ']']) => {
             *rest = after;
             Ok(text.to_owned())

@@ -1,11 +1,11 @@
-//! `incrementalLoad`: a job that is run in steps of more and more iterations.
+//! `incrementalLoad`: runs a job in steps with an increasing number of iterations.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::{duration::Duration, summary::set};
 
-/// More steps are certainly an error in the file.
+/// More steps than this indicate an error in the file.
 const MOST_STEPS: usize = 10_000;
 
 #[derive(Clone, Debug, Default, Deserialize)]
@@ -34,9 +34,9 @@ struct Pattern {
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 struct Linear {
-    /// Minimum number of steps. A `stepSize` that makes fewer is reduced.
+    /// Minimum number of steps. A `stepSize` that would give fewer steps is reduced.
     min_steps: u64,
-    /// Iterations that each step adds; 0 = as `minSteps` says, else 1.
+    /// Iterations added by each step; 0 = derived from `minSteps`, or else 1.
     step_size: u64,
 }
 
@@ -45,14 +45,14 @@ struct Linear {
 struct Exponential {
     /// Growth factor; 0 = 2.
     base: f64,
-    /// Maximum number of iterations that a step adds; 0 = any number.
+    /// Maximum number of iterations added by a step; 0 = unlimited.
     max_increase: u64,
-    /// Number of first steps that each add as many iterations as the first one has.
+    /// Number of initial steps that each add the iteration count of the first step.
     warmup_steps: u64,
 }
 
 impl Steps {
-    /// Iterations of each step.
+    /// Returns the number of iterations of each step.
     pub fn iterations(&self, job_iterations: u64) -> Vec<u64> {
         let start = match self.start_iterations {
             0 => job_iterations.max(1),
@@ -75,7 +75,7 @@ impl Steps {
         steps
     }
 
-    /// The steps as kube-burner writes them into `jobSummary`.
+    /// Returns the settings as kube-burner writes them in `jobSummary`.
     pub(crate) fn document(&self) -> Value {
         let Pattern {
             kind,
@@ -111,7 +111,7 @@ impl Linear {
 }
 
 impl Exponential {
-    /// `step` counts from 1.
+    /// `step` is 1-based.
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,

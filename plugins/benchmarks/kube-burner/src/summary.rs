@@ -1,11 +1,11 @@
-//! The job as kube-burner writes it into its document `jobSummary`.
+//! The job configuration as kube-burner writes it in its `jobSummary` document.
 
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{duration::Duration, file::Job, steps::Steps};
 
-/// Reports `jobConfig`, with the names and defaults of kube-burner's `config.Job`. As there, what is not set is left out,
-/// and durations are nanoseconds.
+/// Reports `jobConfig` with the names and defaults of kube-burner's `config.Job`. As in kube-burner, unset fields are
+/// omitted and durations are in nanoseconds.
 pub(crate) fn report(job: &Job) {
     let churn = job.churn_config.as_ref();
     let churn = churn.map_or_else(|| json!({}), |churn| {
@@ -64,7 +64,7 @@ fn ns(duration: Duration) -> Value {
     duration.ns.into()
 }
 
-/// Leaves out what Go's `omitempty` does.
+/// Removes the fields that Go's `omitempty` would omit.
 pub(crate) fn set(mut fields: Value) -> Value {
     let is_set = |value: &Value| match value {
         Value::Null => false,

@@ -13,13 +13,13 @@ pub struct ObjectTemplate {
     template: Template,
     job_name: String,
     variables: Map<String, Value>,
-    /// Number of iterations that count as one.
+    /// Number of job iterations per template iteration (`repeatEveryNIterations`).
     iterations_at_once: u64,
-    /// Namespaces that the documents name without a template action; see [`Self::own_namespace`].
+    /// The namespaces that the documents set without a template action; see [`Self::explicit_namespace`].
     namespaces: Vec<String>,
     /// Number of documents that kube-burner finds before it renders the template.
     written: usize,
-    /// True if a variable without a value is printed as `<no value>`.
+    /// True if an undefined variable is rendered as `<no value>`.
     takes_missing: bool,
 }
 
@@ -51,7 +51,7 @@ impl ObjectTemplate {
         })
     }
 
-    /// Adds the blocks of the files that `functionTemplates` names, which are called by their names without folders, too.
+    /// Adds the named templates from the `functionTemplates` files. Each file can also be called by its base name.
     pub(crate) fn with_blocks(mut self, files: &[(&str, String)]) -> Result<Self, Failure> {
         for (name, text) in files {
             let name = name.rsplit('/').next().unwrap_or_default();
@@ -65,14 +65,14 @@ impl ObjectTemplate {
         &self.template
     }
 
-    /// The namespace that a document names; `first` is its first object. If a template action makes the name, the job
-    /// creates the namespace, as in kube-burner; but a job without a namespace creates none.
+    /// Returns the namespace that a document sets; `first` is its first rendered object. If a template action produces
+    /// the name, the job creates the namespace, as in kube-burner. A job without a namespace creates none.
     pub(crate) fn own_namespace(&self, document: usize, first: &Value) -> String {
         let named = self.namespaces.get(document).cloned();
         named.unwrap_or_else(|| namespace_of(first))
     }
 
-    /// Renders the text for an iteration, from 0, and a replica, from 1.
+    /// Renders the text for an iteration (0-based) and a replica (1-based).
     pub fn text(&self, run_id: &str, iteration: u64, replica: u64) -> Result<String, Failure> {
         let own = [
             ("JobName", Value::from(&*self.job_name)),
@@ -99,8 +99,8 @@ impl ObjectTemplate {
             .template
             .render_with_notes(&Value::Object(variables), &options)
             .map_err(|error| invalid("config", error))?;
-        // A template may ask whether a variable has a value, although kube-burner refuses that: some of its own examples
-        // do. Any other use of a missing value would create another object than intended.
+        // A template may test whether a variable is set. kube-burner rejects this, but some of its own examples do it.
+        // Any other use of a missing value would create a different object than intended.
         match rendered.missing.first() {
             Some(missing) if !self.takes_missing => {
                 let message = format!(
@@ -113,7 +113,7 @@ impl ObjectTemplate {
         }
     }
 
-    /// A warning if a key stands twice in the first object. A template that cannot be rendered yet fails later.
+    /// Returns a warning if the first object has a duplicate key. A template that cannot be rendered yet fails later.
     pub(crate) fn key_twice(&self) -> Option<String> {
         let twice = key_twice(&self.text("", 0, 1).ok()?)?;
         let name = self.template.name();
@@ -122,7 +122,7 @@ impl ObjectTemplate {
         ))
     }
 
-    /// A warning if rendering gives documents that kube-burner would not create.
+    /// Returns a warning if rendering produces documents that kube-burner would not create.
     pub(crate) fn more_documents(&self) -> Option<String> {
         let (all, written) = (self.documents("", 0, 1).ok()?.len(), self.written);
         let name = self.template.name();
@@ -175,8 +175,8 @@ fn documents_until_empty(text: &str) -> usize {
         .count()
 }
 
-/// The text that kube-burner examines before rendering: each line without everything from its first `{{` to its last
-/// `}}`.
+/// Returns the text that kube-burner examines before rendering: in each line, everything from the first `{{` to the
+/// last `}}` is removed.
 fn without_actions(text: &str) -> String {
     let lines = text
         .lines()

@@ -1,4 +1,4 @@
-//! What a job waits for: objects of the kinds that kube-burner knows, or what `waitOptions` say.
+//! Readiness waits: built-in rules for the kinds that kube-burner knows, and custom rules from `waitOptions`.
 
 use std::collections::BTreeSet;
 
@@ -15,13 +15,13 @@ use crate::{
     status_path,
 };
 
-/// Between two looks at objects.
+/// Interval between readiness checks.
 const LOOK_MS: u64 = 500;
 
-/// Servers leave this field out if it is 0.
+/// The API server omits this field if it is 0.
 const READY_REPLICAS: &str = "/status/readyReplicas";
 
-/// Kinds that kube-burner waits for, with their usual API versions. Objects of any other kind are ready at once.
+/// Kinds that kube-burner waits for, with their usual API versions. Objects of other kinds count as ready immediately.
 const KINDS: [(&str, &str); 16] = [
     ("Build", "build.openshift.io/v1"),
     ("BuildConfig", "build.openshift.io/v1"),
@@ -46,10 +46,10 @@ fn api_version(kind: &str) -> Option<&'static str> {
     known.map(|(_, api_version)| *api_version)
 }
 
-/// When an object is ready; `None` for kinds that kube-burner does not wait for. Like kube-burner, looks only at the name
-/// of the kind, not at its group.
+/// Returns the readiness rule of a kind, or `None` if kube-burner does not wait for it. Like kube-burner, this matches
+/// only the kind's name and ignores its group.
 fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
-    // kube-burner counts the ready pods of a Deployment, not the available ones, so `minReadySeconds` delays nothing.
+    // kube-burner counts a Deployment's ready pods, not its available pods, so `minReadySeconds` adds no delay.
     let rule = if kind == "Deployment" {
         "ReplicaSet"
     } else {
@@ -75,12 +75,12 @@ fn readiness(kind: &str, spec: &Value) -> Option<Readiness> {
     Some(readiness)
 }
 
-/// What holds for an object that is ready.
+/// Returns the checks that a ready object passes.
 fn checks_of(readiness: &Readiness) -> Vec<Check> {
     let mut milestones = readiness.milestones.iter();
     let ready = milestones.find(|milestone| milestone.name == readiness.running);
     let mut checks = ready.map_or_else(Vec::new, |ready| ready.checks.clone());
-    // After a scale-down, kube-burner waits until the surplus of pods is gone.
+    // After a scale-down, kube-burner waits until the surplus pods are gone.
     for check in &mut checks {
         if check.path == READY_REPLICAS && check.op == Op::AtLeastField {
             check.op = Op::EqualsField;
@@ -89,7 +89,7 @@ fn checks_of(readiness: &Readiness) -> Vec<Check> {
     checks
 }
 
-/// The number of the first of an object's `customStatusPaths` that is not supported, and the reason.
+/// Returns the index of the first unsupported item of an object's `customStatusPaths`, and the reason.
 pub(crate) fn refused_path(object: &Object) -> Option<(usize, String)> {
     let paths = object.wait_options.custom_status_paths.iter();
     let mut checked = paths.map(status_path::check).enumerate();
@@ -102,15 +102,15 @@ fn status_checks(object: &Object) -> Result<Vec<Check>, Failure> {
     checks.map_err(|why| invalid("waitOptions.customStatusPaths", why))
 }
 
-/// What a job waits for after it has created an object.
+/// Describes how a job waits after it has created an object.
 pub(crate) struct Wait {
-    /// When each created object is ready; `None` if `waitOptions` name other objects.
+    /// The readiness rule for each created object; `None` if `waitOptions` selects other objects.
     pub(crate) own: Option<Readiness>,
     pub(crate) awaited: Awaited,
 }
 
 impl Wait {
-    /// `first` is the first object to be created. `None` if the job does not wait.
+    /// `first` is the first object to be created. Returns `None` if the job does not wait.
     pub(crate) fn of(
         object: &Object,
         first: &Value,
@@ -121,7 +121,7 @@ impl Wait {
             return Ok(None);
         };
         let has_paths = !options.custom_status_paths.is_empty();
-        // In a job that creates, kube-burner looks for `customStatusPaths` in the created kind, whatever `kind` says.
+        // In a create job, kube-burner applies `customStatusPaths` to the created kind and ignores `waitOptions.kind`.
         let names_others = !has_paths && awaited.kind.kind != kind.kind;
         let own = if names_others || !options.label_selector.is_empty() {
             None
@@ -137,24 +137,25 @@ impl Wait {
     }
 }
 
-/// Existing objects of the run that must be ready.
+/// The existing objects of the run that must be ready.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Awaited {
     pub(crate) kind: manifest::Kind,
     pub(crate) selector: String,
-    /// Only objects in these namespaces count; `None` = in all.
+    /// Only objects in these namespaces count; `None` = all namespaces.
     pub(crate) namespaces: Option<BTreeSet<String>>,
-    /// Namespaces and names of objects that do not count.
+    /// Namespaces and names of objects to ignore.
     pub(crate) excluded: BTreeSet<(String, String)>,
     /// Number of objects that need not become ready, because their operation failed.
     pub(crate) tolerated: u64,
     pub(crate) checks: Vec<Check>,
-    /// A field with a time, and the earliest time that counts.
+    /// The path of a timestamp field, and the earliest value that counts as ready.
     pub(crate) since: Option<(&'static str, String)>,
 }
 
 impl Awaited {
-    /// `own` is the kind of the entry's objects; `waitOptions` may name another. `None` if the job does not wait.
+    /// `default_kind` is the kind of the entry's objects; `waitOptions` may override it. Returns `None` if the job does
+    /// not wait.
     pub(crate) fn of(
         object: &Object,
         own: manifest::Kind,
@@ -258,7 +259,7 @@ impl Awaited {
         paths
     }
 
-    /// Number of ready objects, and of all.
+    /// Returns the number of ready objects and the total number of objects.
     fn count(&self, tracker: &Tracker, paths: &[&str]) -> (u64, u64) {
         let (mut ready, mut all) = (0, 0);
         let is_gone = |object: &Tracked| {
@@ -288,7 +289,7 @@ impl Awaited {
         let field = &|path: &str| field(path).or((path == READY_REPLICAS).then(|| 0.into()));
         let is_new = |(path, earliest): &(&str, String)| {
             let changed = field(path);
-            // All times of the API have the same format, so that comparing their texts is enough.
+            // All API timestamps have the same format, so a string comparison is enough.
             changed.is_some_and(|changed| changed.as_str() >= Some(&**earliest))
         };
         self.since.as_ref().is_none_or(is_new) && self.checks.iter().all(|check| check.holds(field))

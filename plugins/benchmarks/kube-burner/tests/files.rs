@@ -1,4 +1,4 @@
-//! kube-burner's configuration, from its text to jobs and objects.
+//! Tests the loading of kube-burner configurations, from text to jobs and objects.
 
 #![expect(clippy::unwrap_used, reason = "a test's own helpers may fail it")]
 
@@ -56,7 +56,7 @@ fn load(config: serde_json::Value, pod: &str) -> Result<Source, Failure> {
     read(&config, move |path| match path {
         "work/density.yml" => Ok(FILE.to_owned()),
         "work/data.yml" => Ok("ITERATIONS: 3".to_owned()),
-        // The file is named without its folder.
+        // The configuration refers to this file without its directory.
         "work/templates/pod.yml" => Ok(pod.clone()),
         _ => Err(Failure::new("not-found", format!("there is no {path}"))),
     })
@@ -82,7 +82,7 @@ fn a_file_is_rendered_overridden_and_filled_with_defaults() {
     assert_eq!(pods[0]["metadata"]["labels"]["group"], "1");
     assert_eq!(pods[0]["spec"]["containers"][0]["image"], "pause");
     assert!(source.notes.is_empty(), "{:?}", source.notes);
-    // kube-burner would not begin.
+    // kube-burner would not start without the patch file.
     assert!(
         source.missing[0].contains("gone.json"),
         "{:?}",
@@ -137,13 +137,13 @@ fn a_missing_variable_is_no_zero() {
         let refused = rendered(text).unwrap_err();
         assert!(refused.contains("has no value"), "{text}: {refused}");
     }
-    // kube-burner's own examples ask for variables that nothing sets.
+    // kube-burner's own examples test variables that are never set.
     let asks = "{{if not .simple}}a{{end}}{{.tag | default \"b\"}}";
     assert_eq!(rendered(asks).unwrap(), "ab");
     assert_eq!(rendered("{{.none | int}}").unwrap(), "0");
 }
 
-/// A file that is checked and no more.
+/// Loads and validates a file with these jobs.
 fn checked(jobs: serde_json::Value) -> Result<Source, Failure> {
     read(
         &json!({"config": "work/sub/jobs.yml"}),
@@ -213,7 +213,7 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
         assert!(key.contains(place), "{key}");
         assert!(refused.message.contains(says), "{}", refused.message);
     }
-    // Jobs without names get one, and templates may lie above the file's folder.
+    // Unnamed jobs get a generated name, and templates may be in a parent directory.
     let source = checked(json!([{"objects": pod}, {"objects": pod}])).unwrap();
     assert_ne!(source.file.jobs[0].name, source.file.jobs[1].name);
     assert!(source.templates[0][0].is_some());
@@ -231,7 +231,7 @@ fn pods_that_kube_burner_would_leave_are_named() {
     );
 }
 
-/// A variable is named even if a key of the file has the same name.
+/// The warning appears even if a key in the file has the same name as the variable.
 #[test]
 fn a_variable_that_no_template_reads_is_named() {
     let variables = json!({"ITERATIONS": 1, "qps": 5});
@@ -244,7 +244,7 @@ fn a_variable_that_no_template_reads_is_named() {
     assert!(source.notes.iter().any(is_said), "{:?}", source.notes);
 }
 
-/// The objects of a file's first template, whose files are given with their texts.
+/// Renders the objects of the configuration's first template. `files` holds the name and content of each file.
 fn objects(files: &'static [(&str, &str)], config: serde_json::Value) -> serde_json::Value {
     let mut config = config;
     config["config"] = json!("config.yml");
@@ -284,7 +284,7 @@ fn variables_come_from_the_environment_and_the_run() {
     );
 }
 
-/// The host looks for names in the files, and finds none that a template makes.
+/// The host searches the files for variable names, so it cannot find a name that a template computes.
 #[test]
 fn a_variable_whose_name_is_computed_is_told_with_its_line() {
     let notes = |comment: &str| {

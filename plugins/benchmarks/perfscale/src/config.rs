@@ -1,4 +1,4 @@
-//! The configuration: perfscale-load-generator's file, in either of its generations, and a few keys of ours.
+//! The configuration: a perfscale-load-generator file in either of its two formats, plus a few kperf-host keys.
 
 use std::{collections::BTreeMap, fmt};
 
@@ -12,7 +12,7 @@ use workload::{GoDuration, invalid};
 
 use crate::file::Workload;
 
-/// Either `workloads` (with `globalConfig`), or one workload as `type`, `count` and `object`; not both.
+/// Set either `workloads` (with `globalConfig`) or a single workload (`type`, `count` and `object`), but not both.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[schemars(extend("recognises" = [
@@ -26,21 +26,21 @@ use crate::file::Workload;
     },
 ]))]
 pub struct Config {
-    /// Limits of all requests together.
+    /// Rate limit shared by all requests.
     #[serde(default)]
     pub global_config: Option<GlobalConfig>,
-    /// Run one after another.
+    /// The workloads, which run in order.
     #[serde(default)]
     pub workloads: Option<Vec<WorkloadConfig>>,
 
-    /// Replaces an empty `containerPrefix` in `inputVars`. A trailing slash is dropped if the template writes one.
+    /// Replaces an empty `containerPrefix` in `inputVars`. A trailing slash is removed if the template adds one.
     #[serde(default = "default_container_prefix")]
     pub container_prefix: String,
     /// Replaces an empty `containerTag` in `inputVars`.
     #[serde(default = "default_container_tag")]
     pub container_tag: String,
-    /// Variables of the environment, which the host fills in when it runs a workload file: `DOCKER_PREFIX` and `DOCKER_TAG`
-    /// replace the defaults of `containerPrefix` and `containerTag`.
+    /// Environment variables, which the host sets when it runs a workload file. `DOCKER_PREFIX` and `DOCKER_TAG`
+    /// override the defaults of `containerPrefix` and `containerTag`.
     #[serde(default)]
     pub environment: BTreeMap<String, String>,
 
@@ -51,23 +51,23 @@ pub struct Config {
     /// Single workload: `burst` (the default) or `steady-state`.
     #[serde(default, rename = "type")]
     pub load_type: Option<LoadType>,
-    /// Single workload: how long to wait for objects, and how long a steady state is held; 5m if absent.
+    /// Single workload: how long to wait for objects, and how long to hold a steady state. Default: 5m.
     #[serde(default)]
     pub timeout: Option<GoDuration>,
-    /// Single workload: how many objects to hold.
+    /// Single workload: the number of objects.
     #[serde(default)]
     pub count: Option<i64>,
-    /// Single workload: objects created a second; 0 = no limit. If absent, 5 after 10 at once, as perfscale-load-generator's
-    /// client does.
+    /// Single workload: objects created per second; 0 = unlimited. Default: 5 with a burst of 10, as in
+    /// perfscale-load-generator's client.
     #[serde(default)]
     pub qps: Option<f64>,
-    /// Steady state: how many objects are replaced in a cycle.
+    /// Steady state: the number of objects replaced in each cycle.
     #[serde(default)]
     pub churn: Option<i64>,
-    /// Steady state: how long to wait before each cycle; 20s if absent.
+    /// Steady state: how long to wait before each cycle. Default: 20s.
     #[serde(default)]
     pub min_churn_sleep: Option<GoDuration>,
-    /// Single workload: what to create.
+    /// Single workload: the object to create.
     #[serde(default)]
     pub object: Option<SingleObjectConfig>,
 }
@@ -80,7 +80,7 @@ pub(crate) fn default_container_tag() -> String {
     "devel".to_owned()
 }
 
-/// perfscale-load-generator makes a text of whatever a name is in YAML: `on` is `true`.
+/// perfscale-load-generator converts any YAML scalar in a name to a string, so `on` becomes `true`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(untagged)]
 pub enum Name {
@@ -105,26 +105,26 @@ impl fmt::Display for Name {
     }
 }
 
-/// The kind of load that a single workload makes.
+/// The type of load that a single workload generates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum LoadType {
-    /// Create all objects, wait until they run, delete them.
+    /// Create all objects, wait until they are running, and delete them.
     #[default]
     Burst,
-    /// Hold the objects and replace some of them in cycles until the timeout.
+    /// Keep the objects running and replace some of them in cycles until the timeout.
     SteadyState,
 }
 
-/// Limits of the client.
+/// Client-side rate limit.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct GlobalConfig {
-    /// Requests a second; 0 = no limit (perfscale-load-generator then falls back to 5).
+    /// Requests per second; 0 = unlimited (perfscale-load-generator falls back to 5 instead).
     #[serde(default)]
     pub qps: f64,
-    /// How many requests may be made at once; 0 = no limit (perfscale-load-generator then falls back to 10). If absent,
-    /// as many as `qps` allows in a second.
+    /// Maximum burst of requests; 0 = unlimited (perfscale-load-generator falls back to 10 instead). Default: the
+    /// number of requests that `qps` allows in one second.
     #[serde(default)]
     pub burst: Option<i64>,
 }
@@ -133,45 +133,45 @@ pub struct GlobalConfig {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct WorkloadConfig {
-    /// Accepted but not used, as in perfscale-load-generator: the run has an id of its own.
+    /// Accepted but ignored, as in perfscale-load-generator. The run has its own ID.
     #[serde(default)]
     pub uuid: Option<String>,
     /// Name of the workload in reports.
     #[serde(default)]
     #[schemars(with = "String", extend("type" = ["string", "number", "boolean"]))]
     pub name: Name,
-    /// How often to run the workload.
+    /// Number of times to run the workload.
     #[serde(default = "one")]
     pub iteration_count: i64,
     /// How long to wait after each iteration.
     #[serde(default)]
     pub iteration_interval: GoDuration,
-    /// Wait until all objects of an iteration run.
+    /// Wait until all objects of an iteration are running.
     #[serde(default)]
     pub iteration_creation_wait: bool,
     /// Delete objects and namespaces at the end of each iteration.
     #[serde(default)]
     pub iteration_cleanup: bool,
-    /// With `iterationCleanup`: wait until the deleted objects are gone. Without this, only namespaces that are about
-    /// to be used again are waited for.
+    /// With `iterationCleanup`: wait until the deleted objects are gone. Otherwise, the workload waits only for
+    /// namespaces that it is about to reuse.
     #[serde(default)]
     pub iteration_deletion_wait: bool,
-    /// Use a namespace for each iteration, `<prefix>-<iteration>`, instead of `<prefix>-1` for all.
+    /// Use a separate namespace for each iteration, `<prefix>-<iteration>`, instead of `<prefix>-1` for all.
     #[serde(default)]
     pub namespaced_iterations: bool,
-    /// Time limit of each wait, for all its objects together.
+    /// Timeout of each wait, for all its objects together.
     #[serde(default = "half_an_hour")]
     pub max_wait_timeout: GoDuration,
-    /// Objects created a second; 0 = no limit.
+    /// Objects created per second; 0 = unlimited.
     #[serde(default)]
     pub qps: f64,
-    /// How many objects may be created at once; 0 = no limit. If absent, as many as `qps` allows in a second.
+    /// Maximum burst of creations; 0 = unlimited. Default: the number of objects that `qps` allows in one second.
     #[serde(default)]
     pub burst: Option<i64>,
     /// How long to wait after the last iteration.
     #[serde(default)]
     pub wait_when_finished: GoDuration,
-    /// Objects in the order of their creation: all replicas of one are created before the next.
+    /// The objects in creation order. All replicas of an object are created before the next object.
     pub objects: Vec<ObjectConfig>,
 }
 
@@ -187,20 +187,20 @@ fn half_an_hour() -> GoDuration {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct ObjectConfig {
-    /// A Go template of one object in YAML, relative to the folder of the workload file.
+    /// Path of a Go template for one YAML object, relative to the directory of the workload file.
     #[serde(default)]
     pub template_file: Option<String>,
-    /// The template itself, instead of `templateFile`.
+    /// An inline template, as an alternative to `templateFile`.
     #[serde(default)]
     pub object_template: Option<String>,
     /// Number of objects to create in each iteration. They are numbered from 1.
     #[serde(default = "one")]
     pub replicas: i64,
-    /// Variables of the template. `namespace` is the prefix of the namespace. An empty `containerPrefix` or
-    /// `containerTag` is replaced by the value at the top of the configuration.
+    /// Template variables. `namespace` is the namespace prefix. An empty `containerPrefix` or `containerTag` is
+    /// replaced by the top-level value of the configuration.
     #[serde(default)]
     pub input_vars: Map<String, Value>,
-    /// Conditions that must all hold for an object to count as running. If absent, those for its kind.
+    /// Conditions that must all hold for an object to count as running. Default: the built-in conditions for its kind.
     #[serde(default)]
     pub readiness: Option<Vec<CheckConfig>>,
 }
@@ -209,22 +209,22 @@ pub struct ObjectConfig {
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SingleObjectConfig {
-    /// A Go template of one object in YAML, relative to the folder of the workload file.
+    /// Path of a Go template for one YAML object, relative to the directory of the workload file.
     #[serde(default)]
     pub template_file: Option<String>,
-    /// The template itself, instead of `templateFile`.
+    /// An inline template, as an alternative to `templateFile`.
     #[serde(default)]
     pub object_template: Option<String>,
-    /// Variables of the template. `namespace` is the complete name of the namespace.
+    /// Template variables. `namespace` is the full name of the namespace.
     #[serde(default)]
     pub input_vars: Map<String, Value>,
-    /// Conditions that must all hold for an object to count as running. If absent, those for its kind.
+    /// Conditions that must all hold for an object to count as running. Default: the built-in conditions for its kind.
     #[serde(default)]
     pub readiness: Option<Vec<CheckConfig>>,
 }
 
 impl Config {
-    /// The workloads, in whichever form they are written.
+    /// Returns the workloads from either file format.
     pub fn workloads(&self) -> Result<Vec<Workload>, Failure> {
         let single = self.keys_of_single_workload();
         match (&self.workloads, single.first()) {

@@ -1,19 +1,19 @@
-//! Carries out a plan. Only this module talks to the host.
+//! Executes a plan. Only this module calls the host.
 //!
-//! What is measured, for each kind of object of each workload (and of each iteration, when there are several):
+//! Results reported for each kind of object in each workload (and for each iteration, if there are several):
 //!
 //! | kind | name | labels |
 //! | --- | --- | --- |
-//! | distribution | `sent_to_<milestone>`: from the request that created the object to the event for the milestone | `workload`, `kind`, `iteration` |
-//! | distribution | `created_to_<milestone>`: by the times in the objects themselves | the same, and `clock` |
-//! | distribution | `deletion`: from the request that deletes all objects to the event for each | the same |
-//! | metric | `creation-rate`, objects per second that were really created | the same |
+//! | distribution | `sent_to_<milestone>`: from the create request to the watch event for the milestone | `workload`, `kind`, `iteration` |
+//! | distribution | `created_to_<milestone>`: based on the objects' own timestamps | the same, and `clock` |
+//! | distribution | `deletion`: from the request that deletes all objects to each object's watch event | the same |
+//! | metric | `creation-rate`, objects actually created per second | the same |
 //! | metric | `watch_events` received, `watch_reconnects` | the same |
 //!
 //! The milestones of a VirtualMachineInstance are its phases: `pending`, `scheduling`, `scheduled`, `running`, `ready`.
 //!
-//! Unlike perfscale-load-generator, a namespace that was deleted is not used again before it is gone: there, if
-//! `iterationDeletionWait` is off, the next iteration may begin during the deletion, and the server then refuses its
+//! Unlike in perfscale-load-generator, a deleted namespace is not reused until it is gone. In perfscale-load-generator,
+//! if `iterationDeletionWait` is off, the next iteration may start during the deletion, and the server then rejects its
 //! objects.
 
 mod entry;
@@ -29,7 +29,7 @@ use crate::file::Namespaces;
 use crate::plan::{Plan, WorkloadPlan};
 use entry::Entry;
 
-/// Says what the user should know before a run.
+/// Reports warnings and differences from perfscale-load-generator before a run.
 fn tell(plan: &Plan) {
     for warning in &plan.warnings {
         findings::warning("workload", warning);
@@ -47,7 +47,7 @@ fn tell(plan: &Plan) {
     }
 }
 
-/// Runs every workload, one after another.
+/// Runs the workloads in order.
 pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
     tell(plan);
     let mut problems = Problems::default();
@@ -65,7 +65,7 @@ pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
     })
 }
 
-/// Says what would be created, and creates nothing.
+/// Dry run: reports the objects that would be created, without creating them.
 pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Failure> {
     tell(plan);
     for workload in &plan.workloads {
@@ -97,7 +97,7 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
     Ok(Verdict::passed("nothing was created"))
 }
 
-/// The slower of the workload's own pace and that of all requests.
+/// Returns the lower of the workload's rate limit and the global rate limit.
 fn pace(plan: &Plan, workload: &WorkloadPlan) -> Option<Pace> {
     match (workload.workload.pace, plan.global_limit) {
         (Some(own), Some(global)) if global.per_sec < own.per_sec => Some(global),
@@ -131,7 +131,7 @@ fn run_workload(
     Ok(objects)
 }
 
-/// `going` holds deleted namespaces that may still exist.
+/// `terminating` holds deleted namespaces that may still exist.
 fn run_iteration(
     plan: &Plan,
     workload: &WorkloadPlan,
@@ -152,7 +152,7 @@ fn run_iteration(
     }
     for manifest in workload.namespace_manifests(iteration) {
         match create_namespace(&manifest) {
-            // The file names a namespace that existed before the run: use it, and leave it there.
+            // The file names a namespace that existed before the run. Use it, and do not delete it.
             Err(failure)
                 if failure.code == "already-exists"
                     && settings.namespaces == Namespaces::AsWritten =>
@@ -163,7 +163,7 @@ fn run_iteration(
             result => result?,
         }
     }
-    // All watches must run before anything is created.
+    // All watches must be running before any object is created.
     let mut entries = workload
         .objects
         .iter()
@@ -182,14 +182,14 @@ fn run_iteration(
             going.extend(namespaces);
         }
     }
-    // An interrupted run reports what was measured until then.
+    // An interrupted run still reports its measurements so far.
     for entry in &entries {
         entry.group.finish();
     }
     done
 }
 
-/// Creates the objects of an iteration, waits for them and replaces them. Returns the total number of objects.
+/// Creates the objects of an iteration, waits for them and runs churn. Returns the total number of objects.
 fn bring_up(
     workload: &WorkloadPlan,
     entries: &mut [Entry<'_>],
@@ -248,7 +248,7 @@ fn create_namespace(manifest: &Value) -> Result<(), Failure> {
     namespaces::create(name, &labels, "inputVars.namespace")
 }
 
-/// Deletes objects, then namespaces, and waits for both if the workload asks for it.
+/// Deletes the objects and then the namespaces, and waits for both if `iterationDeletionWait` is set.
 fn clean_up(
     workload: &WorkloadPlan,
     namespaces: &[String],
@@ -278,7 +278,7 @@ fn clean_up(
     Ok(())
 }
 
-/// Removes `namespaces` from `going`, and returns those that it held.
+/// Removes `namespaces` from `terminating`, and returns the ones that it contained.
 fn taken(going: &mut BTreeSet<String>, namespaces: &[String]) -> Vec<String> {
     let found = namespaces.iter().filter(|name| going.remove(*name));
     found.cloned().collect()

@@ -1,4 +1,4 @@
-//! Workloads from both generations of the file, checked, in one common form.
+//! Validated workloads in a common form for both file formats.
 
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
@@ -12,13 +12,13 @@ use crate::config::{
 
 const SEC: u64 = 1_000_000_000;
 
-/// client-go takes a `QPS` and `Burst` of 0, as perfscale-load-generator sets them, for these.
+/// client-go's default rate limit. It applies when `QPS` and `Burst` are 0, as perfscale-load-generator sets them.
 const CLIENT: Pace = Pace {
     per_sec: 5.0,
     burst: 10,
 };
 
-/// Objects to create a number of times.
+/// A set of objects that is created in one or more iterations.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Workload {
     pub name: String,
@@ -26,30 +26,30 @@ pub struct Workload {
     pub iterations: u64,
     /// Pause after each iteration, including the last.
     pub interval_ns: u64,
-    /// Wait until all objects of an iteration run.
+    /// Wait until all objects of an iteration are running.
     pub creation_wait: bool,
     /// Delete objects and namespaces at the end of an iteration.
     pub cleanup: bool,
     /// Wait until the deleted objects are gone; only with `cleanup`.
     pub deletion_wait: bool,
     pub namespaces: Namespaces,
-    /// Time limit of each wait.
+    /// Timeout of each wait.
     pub max_wait_ns: u64,
-    /// Pace of the creation; `None` = as fast as possible.
+    /// Rate limit for creations; `None` = unlimited.
     pub pace: Option<Pace>,
     /// Pause after the last iteration.
     pub wait_when_finished_ns: u64,
-    /// Replaces objects in cycles after the creation.
+    /// If set, objects are replaced in cycles after they were created.
     pub churn: Option<Churn>,
-    /// The number of the first object: 0 in a steady state, as perfscale-load-generator counts there, else 1.
+    /// The first replica number: 0 for a steady-state workload, as in perfscale-load-generator, and 1 otherwise.
     pub first_replica: u64,
-    /// Objects in the order of their creation.
+    /// The objects in creation order.
     pub objects: Vec<Object>,
-    /// A sentence for each difference from perfscale-load-generator.
+    /// A warning for each difference from perfscale-load-generator.
     pub notes: Vec<String>,
 }
 
-/// How a prefix becomes the name of a namespace.
+/// How a namespace name is derived from its prefix.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Namespaces {
     /// `<prefix>-1` for all iterations.
@@ -71,20 +71,20 @@ impl Namespaces {
     }
 }
 
-/// Objects that are replaced in cycles, to keep a load.
+/// Settings for replacing objects in cycles to sustain a load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Churn {
-    /// Number of objects that each cycle deletes, and creates anew under the next numbers.
+    /// Number of objects that each cycle deletes and then recreates with the next replica numbers.
     pub replaced: u64,
     /// Pause before each cycle.
     pub pause_ns: u64,
-    /// No pause begins later than this, counted from before anything is created.
+    /// No pause starts after this duration, measured from before the first creation.
     pub duration_ns: u64,
 }
 
 impl Churn {
-    /// The pause before the next cycle, if there is one. perfscale-load-generator looks at the time before the pause, so
-    /// the last cycle may begin after the end.
+    /// Returns the pause before the next cycle, or `None` if there is no next cycle. perfscale-load-generator checks
+    /// the time before the pause, so the last cycle may start after the timeout.
     pub fn next_pause_ns(&self, left_ns: u64) -> Option<u64> {
         (left_ns > 0 && self.replaced > 0).then_some(self.pause_ns)
     }
@@ -93,7 +93,7 @@ impl Churn {
 /// Where a template comes from.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Source {
-    /// A file, relative to the folder of the workload file.
+    /// A file, relative to the directory of the workload file.
     File(String),
     Text(String),
 }
@@ -107,14 +107,14 @@ pub struct Object {
     pub replicas: u64,
     /// Prefix of the namespace.
     pub namespace_prefix: String,
-    /// Variables for the template, defaults filled in.
+    /// Template variables with the defaults applied.
     pub variables: Map<String, Value>,
-    /// Conditions for an object to count as running; `None` = those for its kind.
+    /// Conditions for an object to count as running; `None` = the built-in conditions for its kind.
     pub readiness: Option<Vec<Check>>,
 }
 
 impl Config {
-    /// Requests of all workloads together; `None` = no limit.
+    /// Returns the rate limit shared by all workloads; `None` = unlimited.
     pub fn global_limit(&self) -> Result<Option<Pace>, Failure> {
         let limit = self.global_config.unwrap_or_default();
         pace("globalConfig", limit.qps, limit.burst)
@@ -161,7 +161,7 @@ impl Workload {
         })
     }
 
-    /// A single workload cleans up after itself, whatever its type.
+    /// Builds the workload of the single-workload format. It always cleans up, whatever its type.
     pub(crate) fn single(config: &Config) -> Result<Self, Failure> {
         let Some(object) = &config.object else {
             return Err(invalid("object", "is required for a single workload"));
@@ -272,7 +272,7 @@ impl Object {
         let prefix = variables.get("namespace").and_then(Value::as_str);
         let namespace_prefix = prefix.unwrap_or_default().to_owned();
         let is_single = key == "object";
-        // The template of a single workload may name the namespace itself.
+        // The template of a single workload may set the namespace itself.
         if !is_single {
             let key = format!("{key}.inputVars.namespace");
             check_namespace(&key, &namespace_prefix, true)?;
@@ -307,7 +307,7 @@ fn read_checks(key: &str, checks: &[CheckConfig]) -> Result<Vec<Check>, Failure>
         .collect()
 }
 
-/// Checks a DNS label, or the prefix of one, which must leave room for a suffix of up to 10 digits.
+/// Validates a DNS label, or a prefix that must leave space for a suffix of up to 10 digits.
 pub(crate) fn check_namespace(key: &str, name: &str, is_prefix: bool) -> Result<(), Failure> {
     let (most, what, verb) = match is_prefix {
         true => (52, "prefix", "begin"),

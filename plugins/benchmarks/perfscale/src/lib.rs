@@ -1,8 +1,8 @@
-//! The benchmark `kubevirt_density`: runs perfscale-load-generator's workload files, and measures how long objects take.
+//! The `kubevirt_density` benchmark: runs perfscale-load-generator workload files and measures object latencies.
 //!
-//! Input: a configuration, which is such a file with a few additional keys, and the texts of its templates. They become a
-//! [`Plan`] of workloads, iterations, namespaces and manifests, and for every kind of object what "running" means;
-//! all this happens without a cluster. `execute` carries out the plan, and documents what it measures.
+//! The input is a configuration (a workload file with a few additional keys) and its templates. They are converted,
+//! without accessing a cluster, to a [`Plan`] of workloads, iterations, namespaces and manifests, with a definition of
+//! "running" for each kind. The `execute` module runs the plan and documents the measurements.
 
 mod config;
 mod execute;

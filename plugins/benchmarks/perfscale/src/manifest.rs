@@ -4,10 +4,10 @@ use go_template::MissingValue;
 use serde_json::{Value, json};
 use workload::manifest::Kind;
 
-/// Label of every namespace and object of a run, with the run's id as value.
+/// Label set on every namespace and object of a run. Its value is the run ID.
 pub const WORKLOAD_LABEL: &str = "kubevirt-load-generator-workload";
 
-/// Label that distinguishes the objects of one entry and iteration from all others of the run.
+/// Label that identifies the objects of one entry and iteration within the run.
 pub(crate) const ENTRY_LABEL: &str = "kubevirt-density/entry";
 
 #[derive(Clone, Debug, PartialEq)]
@@ -17,7 +17,7 @@ pub struct Manifest {
     /// Namespace in which the object is created.
     pub namespace: String,
     pub object: Value,
-    /// Variables in the template that have no value.
+    /// Undefined variables that the template uses.
     pub missing: Vec<MissingValue>,
     /// The rendered template.
     pub(crate) text: String,
@@ -44,8 +44,8 @@ pub(crate) fn namespace(name: &str, run_id: &str) -> Value {
     })
 }
 
-/// A valid label value of at most 63 characters: others than those allowed become `-`. The numbers of workload and
-/// object make it unique even if the name is not.
+/// Returns a valid label value of at most 63 characters; invalid characters become `-`. The workload and object indexes
+/// make the value unique even if the workload name is not.
 pub(crate) fn entry_name(
     workload: &str,
     workload_index: usize,

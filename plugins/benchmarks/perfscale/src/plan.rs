@@ -16,24 +16,24 @@ use crate::manifest::{self, Manifest, WORKLOAD_LABEL};
 
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// Pace of all requests together; `None` = no limit.
+    /// Rate limit shared by all requests; `None` = unlimited.
     pub global_limit: Option<Pace>,
-    /// Workloads, which run one after another.
+    /// The workloads, which run in order.
     pub workloads: Vec<WorkloadPlan>,
-    /// Warnings for the user: variables without a value, namespaces that the run does not own, and differences from
+    /// Warnings about undefined variables, namespaces that the run does not own, and differences from
     /// perfscale-load-generator.
     pub warnings: Vec<String>,
 }
 
-/// A workload with its templates read.
+/// A workload with its parsed templates.
 #[derive(Clone, Debug)]
 pub struct WorkloadPlan {
     pub workload: Workload,
-    /// Objects in the order of their creation.
+    /// The objects in creation order.
     pub objects: Vec<ObjectPlan>,
     /// Index among the run's workloads.
     pub index: usize,
-    /// Unique name in the report: the workload's name, with its number if another workload has the same name.
+    /// Unique name in the report: the workload's name, plus its index if another workload has the same name.
     pub title: String,
     run_id: String,
 }
@@ -54,7 +54,7 @@ pub struct ObjectPlan {
 }
 
 impl Config {
-    /// The template files the plan needs, each once.
+    /// Returns the template files that the plan needs, without duplicates.
     pub fn template_files(&self) -> Result<BTreeSet<String>, Failure> {
         let workloads = self.workloads()?;
         let objects = workloads.into_iter().flat_map(|workload| workload.objects);
@@ -68,8 +68,8 @@ impl Config {
 }
 
 impl Plan {
-    /// Reads the configuration and renders the first objects of each template, so that what is wrong shows before
-    /// anything is created. `templates` holds the texts of [`Config::template_files`]; `run_id` becomes the label.
+    /// Reads the configuration and renders the first objects of each template, so that errors appear before anything is
+    /// created. `templates` holds the contents of [`Config::template_files`]. `run_id` becomes the label value.
     pub fn new(
         config: &Config,
         templates: &BTreeMap<String, String>,
@@ -104,7 +104,7 @@ impl Plan {
     }
 }
 
-/// The name of a workload, with its number in the configuration if another has the same name.
+/// Returns the name of a workload, plus its index in the configuration if another workload has the same name.
 fn title(names: &[String], index: usize) -> String {
     let name = names.get(index).map_or("", String::as_str);
     let alike = names.iter().filter(|other| *other == name).count();
@@ -116,7 +116,7 @@ fn title(names: &[String], index: usize) -> String {
 }
 
 impl WorkloadPlan {
-    /// The run's id, which every object carries as a label.
+    /// The run ID, which every object has as a label.
     pub fn run_id(&self) -> &str {
         &self.run_id
     }
@@ -139,7 +139,7 @@ impl WorkloadPlan {
 
     /// Checks that objects of one kind never share a name while they exist together.
     fn check_names(&self) -> Result<(), Failure> {
-        // Without clean-up, the objects of an iteration share `<prefix>-1` with those of the next.
+        // Without cleanup, the objects of consecutive iterations share the namespace `<prefix>-1`.
         let stays = !self.workload.cleanup && self.workload.namespaces == Namespaces::Shared;
         let together = if stays {
             self.workload.iterations.min(2)
@@ -221,7 +221,7 @@ impl ObjectPlan {
             run_id: run_id.to_owned(),
         };
         if plan.namespaces == Namespaces::AsWritten {
-            // perfscale-load-generator creates the namespace that the rendered template names.
+            // perfscale-load-generator creates the namespace that the rendered template sets.
             let sample = plan.manifest(1, plan.first_replica)?.object;
             let written = sample
                 .pointer("/metadata/namespace")
@@ -260,7 +260,7 @@ impl ObjectPlan {
         self.renderer(iteration).render(replica)
     }
 
-    /// All objects of an iteration, each rendered only when needed.
+    /// Returns a lazy iterator over the manifests of an iteration.
     pub fn manifests(&self, iteration: u64) -> Manifests<'_> {
         Manifests {
             renderer: self.renderer(iteration),
@@ -289,7 +289,7 @@ impl ObjectPlan {
     }
 }
 
-/// What the user may not have meant in a template, seen in the first object that it renders.
+/// Returns warnings about likely mistakes in a template, based on its first rendered object.
 fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
     let mut warnings: Vec<String> = first
         .missing
@@ -318,7 +318,7 @@ fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
     warnings
 }
 
-/// True if the template writes a slash after the prefix, which must then not end in one.
+/// True if the template has a slash after the container prefix. The prefix must then not end with a slash.
 fn writes_slash_after_prefix(text: &str) -> bool {
     text.match_indices(".containerPrefix").any(|(at, name)| {
         let after = text.get(at + name.len()..).unwrap_or_default();
@@ -366,7 +366,7 @@ impl Renderer<'_> {
     }
 }
 
-/// Objects of one iteration, made one by one.
+/// A lazy iterator over the manifests of one iteration.
 #[derive(Debug)]
 pub struct Manifests<'p> {
     renderer: Renderer<'p>,
@@ -375,7 +375,7 @@ pub struct Manifests<'p> {
 }
 
 impl Manifests<'_> {
-    /// `count` objects from number `first` on. Churn uses numbers beyond the replicas.
+    /// Yields `count` objects starting at replica number `first`. Churn uses numbers beyond `replicas`.
     #[must_use]
     pub fn numbered(mut self, first: u64, count: u64) -> Self {
         self.next = first;

@@ -1,4 +1,4 @@
-//! Every option of a workload, as far as a plan shows it.
+//! Tests every workload option whose effect is visible in a plan.
 
 #![expect(clippy::unwrap_used, reason = "a test's own helpers may fail it")]
 
@@ -15,7 +15,7 @@ fn config(value: Value) -> Result<Config, Failure> {
     kperf_sdk::config::parse(&value.to_string())
 }
 
-/// A plan in which `pod.yaml` is a template.
+/// Builds a plan in which the template `pod.yaml` is available.
 fn plan(value: Value) -> Result<Plan, Failure> {
     let templates = BTreeMap::from([("pod.yaml".to_owned(), POD.to_owned())]);
     Plan::new(&config(value)?, &templates, "run-1")
@@ -210,7 +210,7 @@ fn container_variables_have_defaults_and_one_slash() {
         json!({"vars": empty, "containerPrefix": "r/", "containerTag": "t"}),
     );
     assert_eq!(text, "r/i:t");
-    // These values are the ones in the README of perfscale-load-generator.
+    // These values are from the README of perfscale-load-generator.
     let written = json!({"containerPrefix": "registry:5000/kubevirt/", "containerTag": "x"});
     assert_eq!(
         image(slash, json!({"vars": written})).0,
@@ -221,7 +221,7 @@ fn container_variables_have_defaults_and_one_slash() {
         image(joined, json!({"vars": written})).0,
         "registry:5000/kubevirt/i:x"
     );
-    // A variable that is absent gets no default, unlike an empty one.
+    // Unlike an empty variable, an undefined variable gets no default.
     assert_eq!(image(slash, json!({"vars": {}})), ("/i:".to_owned(), 2));
 }
 
@@ -283,7 +283,7 @@ fn a_single_workload_is_an_iteration_with_clean_up() {
     assert_eq!((workload.pace, workload.churn), (Some(client), None));
     assert_eq!(workload.objects[0].replicas, 5);
     assert!(planned.workloads[0].namespaces(1).iter().eq(["ns"]));
-    // A single workload has no iteration number, so that the names lack it.
+    // A single workload has no iteration number, so the names lack it.
     assert_eq!(names(&planned), ["p--1", "p--2", "p--3", "p--4", "p--5"]);
     assert!(planned.warnings[0].contains(".iteration has no value"));
 
@@ -343,7 +343,7 @@ fn readiness_of_the_user_replaces_that_of_the_kind() {
     assert_eq!(ops, [Op::Equals, Op::AtLeastField, Op::Absent]);
 }
 
-/// Checks that each configuration is refused, with the key at fault and a reason.
+/// Asserts that each configuration is rejected with the given key and message.
 fn are_refused<const N: usize>(cases: [(Value, &str, &str); N]) {
     for (value, key, message) in cases {
         let failure = plan(value).unwrap_err();
@@ -671,7 +671,7 @@ fn the_namespace_of_a_single_workload_is_a_whole_name() {
     }
 }
 
-/// `Run` in perfscale-load-generator's `steady-state.go` looks at its timeout before the pause, not after it.
+/// `Run` in perfscale-load-generator's `steady-state.go` checks its timeout before the pause, not after it.
 #[test]
 fn the_last_cycle_of_a_steady_state_may_begin_after_its_timeout() {
     let churn = |replaced| Churn {

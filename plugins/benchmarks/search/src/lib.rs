@@ -1,21 +1,22 @@
-//! The benchmark `search`: how much can an API server take? It finds the highest rate at which limits hold.
+//! The `search` benchmark: finds the capacity of an API server, which is the highest throughput at which all thresholds
+//! pass.
 //!
 //! ```text
-//! rates (which rate comes next) → steps (one load at that rate, judged) → causes (what gave in first)
+//! rate_search (picks the next rate) → step (runs and evaluates a load at that rate) → causes (identifies the bottleneck)
 //! ```
 //!
-//! Each step is an open loop over connections that were warmed up for a second. The rate doubles as long as all limits
-//! hold, then halves the distance between the highest rate that held and the lowest that did not, until these are close.
-//! These two rates are the answer, once both were tried again.
+//! Each step is an open-loop load over connections that were warmed up for a second. The rate doubles while all
+//! thresholds pass. The search then bisects between the highest passing rate and the lowest failing rate until they are
+//! close. These two rates are the result, once both have been confirmed by repeated steps.
 //!
-//! Input: a [`Config`]. Output: a load phase for each step, named after its rate, and these metrics:
+//! The input is a [`Config`]. The output is one load phase per step, named after its rate, and these metrics:
 //!
 //! | metric | unit | meaning |
 //! | --- | --- | --- |
-//! | `highest_rate` | requests-per-second or objects-per-second | the highest rate at which all limits held |
-//! | `lowest_rate_missed` | the same | the lowest rate above it at which a limit did not hold |
-//! | `highest_count`, `lowest_count_missed` | count | the same with `grow`, where the number of things grows and not the rate |
-//! | `objects_without_times` | objects | new objects of a step whose time to their condition is unknown; only if there are any |
+//! | `highest_rate` | requests-per-second or objects-per-second | the highest rate at which all thresholds passed |
+//! | `lowest_rate_missed` | the same | the lowest rate above it at which a threshold failed |
+//! | `highest_count`, `lowest_count_missed` | count | the same bounds for `grow`, which increases a count instead of the rate |
+//! | `objects_without_times` | objects | new objects of a step whose latency to their condition is unknown; omitted if 0 |
 
 mod pods;
 mod rates;
@@ -26,42 +27,41 @@ use kperf_sdk::benchmark::prelude::*;
 
 use rates::{Came, Rates};
 
-/// What to search for. Give either `profile` or `pod`.
+/// The configuration of a capacity search. Set either `profile` or `pod`.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Config {
-    /// A load profile with one spec. Its rate, total and duration are replaced. Its clients and connections are the least
-    /// that are used.
+    /// A load profile with exactly one spec. The search overrides its rate, total and duration, and treats its clients
+    /// and connections as minimums.
     profile: Option<Value>,
-    /// Number of clients at every rate. If absent, as many as the rate needs.
+    /// Fixed number of clients for all rates. If unset, the number scales with the rate.
     #[schemars(range(min = 1))]
     clients: Option<u64>,
-    /// Number of connections. If absent, as many as the clients need.
+    /// Fixed number of connections. If unset, the number scales with the clients.
     #[schemars(range(min = 1))]
     connections: Option<u64>,
-    /// The manifest of a pod, to search for how many such pods can be created a second.
+    /// A Pod manifest. The search finds how many such pods can be created per second.
     pod: Option<Value>,
-    /// What grows instead of the rate. A profile keeps its own rate then, and can be left out.
+    /// What to increase instead of the rate. `profile` is then optional, and runs at its own rate.
     grow: Option<sizes::Grow>,
-    /// Limits that have to hold, written as for --threshold.
+    /// Thresholds that must pass, in the syntax of --threshold.
     limits: Vec<String>,
-    /// The first rate to try, in requests or pods a second; with `grow`, the first number of things.
+    /// The first rate to try, in requests or pods per second. With `grow`, the first count.
     #[schemars(extend("exclusiveMinimum" = 0))]
     from: f64,
-    /// The highest rate or number to try.
+    /// The highest rate or count to try.
     #[schemars(extend("exclusiveMinimum" = 0))]
     to: f64,
-    /// How exact the answer must be: the share by which the highest rate that held and the lowest that did not may
-    /// differ.
+    /// The maximum relative difference between the highest passing rate and the lowest failing rate in the result.
     #[schemars(range(min = 0.001, max = 1))]
     precision: f64,
-    /// Shortest duration of a step, in seconds. A step is longer where its percentiles need more requests.
+    /// Minimum duration of a step, in seconds. A step runs longer if its percentiles need more samples.
     #[schemars(range(min = 1, max = 600))]
     step_seconds: u64,
-    /// Time limit of the search in seconds: no step begins that would end later. If absent, the search takes as long as
-    /// it needs.
+    /// Time limit of the search, in seconds. A step that would end after the limit is not started. If unset, there is
+    /// no limit.
     timeout_seconds: Option<u64>,
-    /// Number of runners that share the load. Where they run is the user's choice.
+    /// Number of runners that share the load. The command line determines where they run.
     #[schemars(range(min = 1))]
     runners: u32,
 }
@@ -85,28 +85,28 @@ impl Default for Config {
     }
 }
 
-/// Result of one step.
+/// The result of one step.
 #[derive(Clone, Debug)]
 pub(crate) struct Step {
-    /// Why the rate did not hold; empty if it did.
+    /// The reasons why the step failed. Empty if it passed.
     missed: Vec<String>,
-    /// True if trying again would not change the result.
+    /// Whether a retry would give the same result.
     is_certain: bool,
-    /// Measurements of the API servers and of this machine.
+    /// The metrics of the API servers and of the load generator.
     numbers: causes::Numbers,
 }
 
-/// What a search is about, in its words.
+/// The quantity that a search increases, with its names for messages and metrics.
 #[derive(Clone, Copy)]
 struct Subject {
-    /// What follows a number: `requests a second`.
+    /// The unit that follows a value in messages, such as `req/s`.
     what: &'static str,
-    /// What follows a number in the name of a step.
+    /// The suffix that follows a value in the name of a step. If empty, `display_unit` is used.
     step: &'static str,
-    /// Names of the metrics for the highest number that held and the lowest that did not, and their unit.
+    /// The names of the metrics for the highest passing value and the lowest failing value. `unit` is their unit.
     metrics: [&'static str; 2],
     unit: &'static str,
-    /// Why the search may end though all limits hold.
+    /// The explanation for a search that ends although all thresholds pass.
     end: &'static str,
 }
 
@@ -123,7 +123,7 @@ const PODS: Subject = Subject {
     ..REQUESTS
 };
 
-/// Why a search ends though all limits hold.
+/// Explanations for a search that ends although all thresholds pass.
 const END: &str = "where the search was to end: go on with a higher --to";
 const NO_ROOM: &str =
     "and the cluster has no room for a step with more pods: add nodes, or take shorter steps";
@@ -134,7 +134,7 @@ impl Benchmark for Search {
     type Config = Config;
 
     fn wanted_grants() -> Vec<String> {
-        // Needed to find out how many pods the cluster has room for.
+        // Needed to determine the cluster's free pod capacity.
         let room = ["list:nodes", "list:pods"];
         let grow = ["create:nodes"];
         let all = room.into_iter().chain(grow);
@@ -199,7 +199,7 @@ impl Benchmark for Search {
 
 kperf_sdk::export_benchmark!(Search);
 
-/// In a dry run the host denies these calls, and checks the permissions for them.
+/// Declares the objects of a search in a dry run. The host denies these calls, but checks the permissions for them.
 fn declare_copies(context: &RunContext, manifest: &Value) {
     let namespace = context.name("search");
     cluster::create_namespace(&namespace, &[]).ok();
@@ -211,7 +211,7 @@ fn declare_copies(context: &RunContext, manifest: &Value) {
     cluster::create(&copy.to_string()).ok();
 }
 
-/// Searches for how many things may exist.
+/// Searches for the highest number of nodes, watchers or objects at which all thresholds pass.
 fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Verdict, Failure> {
     let mut sizes = sizes::Sizes::new(context, grow, config)?;
     check(sizes.limits())?;
@@ -239,17 +239,17 @@ fn grown(context: &RunContext, grow: &sizes::Grow, config: &Config) -> Result<Ve
     )
 }
 
-/// Fails if a limit cannot be read, before anything is sent.
+/// Validates the syntax of the thresholds before any load is sent.
 fn check(limits: &[String]) -> Result<(), Failure> {
     run::judge("", limits, None).map(|_| ())
 }
 
-/// Why a search ended before its answer was exact enough.
+/// The reason why a search stopped before it reached the requested precision.
 #[derive(Clone, Debug)]
 enum Early {
-    /// Time or tries were used up. The rates tried so far may be an answer.
+    /// The time or the steps ran out. The bounds found so far may still be a valid result.
     Enough(&'static str),
-    /// The load could not be sent any more.
+    /// A step could not be run.
     Broken(String),
 }
 
@@ -269,7 +269,7 @@ const RESTLESS: Early = Early::Enough(
 
 /// Keeps the search within the user's time limit.
 struct Clock {
-    /// None = no limit.
+    /// `None` means no time limit.
     end_ns: Option<u64>,
     /// How much longer the last step took than planned.
     besides_ns: u64,
@@ -283,7 +283,7 @@ impl Clock {
         }
     }
 
-    /// True if a step of this length would probably end in time.
+    /// Returns true if a step of this duration is expected to end before the deadline.
     fn has_time(&self, planned_ns: u64) -> bool {
         let end_ns = run::now_ns() + planned_ns + self.besides_ns;
         self.end_ns.is_none_or(|most| end_ns <= most)
@@ -298,8 +298,8 @@ impl Clock {
     }
 }
 
-/// Looks for the highest rate at which `step` holds. `seconds` returns how long to send at a rate, and `end` is why a search
-/// may end though all limits hold.
+/// Searches for the highest rate at which `run_step` passes. `step_seconds` returns the duration of a step at a given
+/// rate.
 fn search(
     config: &Config,
     subject: Subject,
@@ -316,7 +316,7 @@ fn search(
     let mut early = None;
     while let Some(rate) = rates.next() {
         let planned_ns = (seconds(rate) * 1e9) as u64;
-        // Always make the first step, which is an answer already.
+        // Always run the first step, so that there is at least one result.
         if !steps.is_empty() && !clock.has_time(planned_ns) {
             early = Some(TIME_IS_UP);
             break;
@@ -337,8 +337,8 @@ fn search(
         run::progress(&format!("{rate} {what}{again}"), 0, 0);
         let came_to = match clock.time(planned_ns, || step(rate, &name)) {
             Ok(came_to) => came_to,
-            // If lower rates held, a server that fails at this one has reached its limit. If none held, there is no
-            // answer.
+            // If a lower rate passed, an error at this rate means that the server has reached its capacity. Otherwise
+            // the search has no result.
             Err(failure) if rates.highest_held().is_some() => {
                 let why = format!("at {rate} {what}: {}", failure.message);
                 early = Some(Early::Broken(why));
@@ -356,7 +356,7 @@ fn search(
         if came == Came::Held && rates.highest_held() == Some(rate) {
             run::conclude_from(&name);
         }
-        // Shown as the answer if the user stops the search.
+        // This description is shown as the result if the user interrupts the search.
         if let Some(rate) = rates.highest_held() {
             run::describe(&format!("search: {rate} {what} held"));
         }
@@ -370,7 +370,7 @@ fn search(
         };
         steps.iter().filter(is_it)
     };
-    // The last try that held came after all others, so it says most.
+    // The last passing attempt is the most recent, so it is the most representative.
     let highest = tries(rates.highest_held(), true).next_back().cloned();
     let misses: Vec<_> = tries(rates.lowest_missed(), false).collect();
     let of_misses: Vec<_> = misses.iter().map(|(_, step)| &step.numbers).collect();
@@ -390,8 +390,7 @@ fn search(
     Ok(verdict(subject, highest, lowest_missed, early, is_enough))
 }
 
-/// The answer in a sentence. `early` is why the search could not go on, and `is_enough` says whether the two rates are an
-/// answer.
+/// Builds the conclusion of the search. `is_conclusive` is true if the two bounds are close enough to be a result.
 fn verdict(
     Subject { what, end, .. }: Subject,
     highest: Option<(f64, Step)>,
@@ -436,7 +435,7 @@ fn verdict(
     let cause = step.numbers.cause(&of_held.numbers);
     let in_words = cause.sentence();
     if matches!(cause, causes::Cause::Client(_) | causes::Cause::Streams(_)) {
-        // Pods are created from this machine, even if runners send the load of requests.
+        // Pods are always created from this machine, so more runners would not help.
         let in_words = match what {
             "pods a second" => "this machine cannot create more: search from another one",
             _ => &in_words,

@@ -1,4 +1,4 @@
-//! A step that creates pods at a rate, and checks whether they start in time.
+//! A search step that creates pods at a fixed rate and checks their startup latency.
 
 use std::cell::Cell;
 
@@ -11,38 +11,39 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Config, Step, requests::Backlog};
 
-/// With fewer pods, a percentile is chance.
+/// With fewer pods, percentiles are mostly noise.
 const LEAST_PODS: f64 = 20.0;
-/// Pods handed to the host in one call.
+/// The number of pods passed to the host in one call.
 const CHUNK: usize = 100;
-/// Maximum number of creations under way at once. At high rates, it is the number of pods for so many seconds.
+/// The concurrency limit for creates is this value, or the pods of [`IN_FLIGHT_SECONDS`] if that is more.
 const IN_FLIGHT: f64 = 200.0;
 const IN_FLIGHT_SECONDS: f64 = 0.5;
-/// The rate is not kept if more than this share of the pods is created late.
+/// A step fails if more than this fraction of the pods is created late.
 const LATE_SHARE: f64 = 0.05;
-/// Nor is it kept if creating the pods takes longer than planned by more than this share and the time for the last pod. For
-/// that one, a multiple of the usual time and some seconds are allowed.
+/// A step also fails if creating the pods overruns the planned duration by more than this fraction, plus an allowance
+/// for the last pod. The allowance is a multiple of the baseline create latency plus a fixed margin.
 const LONGER_SHARE: f64 = 0.02;
 const LAST_TIMES: f64 = 1.5;
 const LAST_SECONDS: f64 = 0.05;
-/// Expressions about the creations: the median time, and the mean times from when they were due and from when they were sent.
+/// Metric expressions for the creates: the median latency, and the mean latencies from the scheduled and the actual
+/// send time.
 const CREATION: [&str; 3] = ["response p50", "response mean", "service mean"];
-/// Share of the cluster's room that is used, because pods that find no node say nothing about a rate.
+/// The fraction of the cluster's free pod capacity that is used, because unschedulable pods would distort the result.
 const ROOM_SHARE: f64 = 0.8;
-/// How long to wait for pods to start, and for deleted pods to go.
+/// The timeout for pods to start, and for deleted pods to disappear.
 const LONGEST_WAIT_MS: u64 = 120_000;
-/// Default limits. Kubernetes promises this for pods without volumes whose images are on the node.
+/// The default threshold is the Kubernetes SLO for pods without volumes whose images are already on the node.
 const LIMITS: [&str; 1] = ["pod_startup p99 < 5s"];
 
-/// Creates pods at any rate.
+/// Creates pods at the rate of each step.
 pub(crate) struct Pods {
     pod: Value,
     namespace: String,
     limits: Vec<String>,
     seconds: f64,
-    /// Number of pods that the cluster has room for.
+    /// The maximum number of pods per step.
     room: f64,
-    /// Median time of a creation, in the step where it was shortest.
+    /// The lowest median create latency of any step so far.
     creation_seconds: Cell<f64>,
 }
 
@@ -67,7 +68,7 @@ impl Pods {
         })
     }
 
-    /// Description for a dry run.
+    /// Describes the search for a dry run.
     pub(crate) fn plan(&self) -> String {
         format!(
             "pods in the namespace {}, for at least {} s at each rate, until one of these does not hold: {}",
@@ -81,8 +82,8 @@ impl Pods {
         &self.limits
     }
 
-    /// Creates the namespace. Returns the highest rate that the cluster has room for: in shorter steps, pods that pile up would not
-    /// show.
+    /// Creates the namespace. Returns the highest rate that the cluster has capacity for, because a shortened step
+    /// would not reveal a backlog of pods.
     pub(crate) fn prepare(&mut self) -> Result<f64, Failure> {
         cluster::create_namespace(&self.namespace, &[])?;
         self.room = match room() {
@@ -99,7 +100,7 @@ impl Pods {
         Ok(self.room / self.seconds)
     }
 
-    /// How long to create pods at a rate, in seconds.
+    /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn seconds(&self, rate: f64) -> f64 {
         self.pods(rate) as f64 / rate
     }
@@ -109,7 +110,7 @@ impl Pods {
         pods.ceil() as u64
     }
 
-    /// Creates pods at one rate, judges how they started, and deletes them.
+    /// Creates pods at `rate`, evaluates their startup, and deletes them.
     pub(crate) fn step(&self, rate: f64, name: &str) -> Result<Step, Failure> {
         let pods = self.pods(rate);
         let reading = servers::Reading::start();
@@ -149,7 +150,7 @@ impl Pods {
             [half, due, sent, others @ ..] => ([*half, *due, *sent], others),
             _ => ([None; 3], &[][..]),
         };
-        // If creations had to wait for others to end, it was not this machine that was late.
+        // If creates were late because they waited for earlier creates, the load generator did not cause the lag.
         let lag = since_due.zip(since_sent).filter(|_| created.late == 0);
         let lag = lag.map(|(since_due, since_sent)| since_due - since_sent);
         let usual = self.creation_seconds.get().min(half.unwrap_or(0.0));
@@ -169,7 +170,7 @@ impl Pods {
             ));
         }
         problems.extend(judged.missed.iter().cloned());
-        // Even if pods start in time, they may be created too slowly.
+        // Even if pods start in time, the creates may be too slow.
         let is_creation = has_started
             && !problems.is_empty()
             && !judged.missed.iter().any(|one| one.contains("startup"));
@@ -177,8 +178,8 @@ impl Pods {
         let backlog = Backlog {
             unanswered: created.succeeded.saturating_sub(ready_by_then) as f64,
             unsent: 0.0,
-            // The pods that are created during the mean startup time are always starting. If pods piled up evenly,
-            // there would be twice as many.
+            // In a steady state, the pods created within one mean startup latency are still starting. With a steadily
+            // growing backlog there would be twice as many.
             usual: 1.5 * startup.mean_ns / 1e9 * rate,
             rate,
             of_seconds: seconds,
@@ -224,7 +225,7 @@ impl Pods {
         bulk.finish()
     }
 
-    /// The next step begins with an empty namespace.
+    /// Deletes all pods, so that the next step starts with an empty namespace.
     fn delete(&self, kind: &Kind, scope: &Scope) -> Result<(), Failure> {
         let options = TrackerOptions::new("pods that go", kind.clone(), scope.clone())
             .milestone(Milestone::new("seen"));
@@ -234,7 +235,7 @@ impl Pods {
     }
 }
 
-/// Number of pods that all nodes can take in addition to the existing ones.
+/// Returns the number of additional pods that the cluster's nodes can run.
 fn room() -> Result<f64, Failure> {
     let nodes = cluster::list(&Kind::new("v1", "Node"), &Scope::everywhere())?;
     let nodes = nodes.iter().map(|node| serde_json::from_str(node));
@@ -243,7 +244,7 @@ fn room() -> Result<f64, Failure> {
     Ok(most - there.len() as f64)
 }
 
-/// Number of pods that a node can take.
+/// Returns the number of pods that a node can run, or 0 if it is unschedulable.
 fn pods_of(node: &Value) -> f64 {
     let is_closed = node.pointer("/spec/unschedulable") == Some(&Value::Bool(true));
     let most = node.pointer("/status/allocatable/pods");

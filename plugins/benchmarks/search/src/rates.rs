@@ -1,31 +1,32 @@
-//! Chooses the next rate.
+//! Chooses the rate of the next step, by doubling and then bisection.
 //!
-//! Any machine pauses now and then, which looks like too much load. So a rate that was missed is tried again at once. Before
-//! it counts as the upper bound, it is tried once more between two tries of the highest rate that held: if that does not hold
-//! either, it is a bad moment.
+//! Every machine stalls occasionally, which looks like overload. So a failed rate is retried immediately. Before it
+//! counts as the upper bound, it is retried once more between two attempts at the highest passing rate: if that rate
+//! fails too, the failure is attributed to noise.
 
-/// The search goes no lower: limits that one request a second misses do not depend on the rate.
+/// The lowest rate to try. A threshold that fails at 1 req/s does not depend on the rate.
 const LOWEST: f64 = 1.0;
-/// Misses of a rate in a row before lower rates are tried.
+/// Consecutive failures of a rate before lower rates are tried.
 const MISSES_AT_ONCE: u32 = 2;
-/// Misses that make a rate the upper bound of the answer.
+/// Failures that confirm a rate as the upper bound.
 const MISSES: u32 = 3;
-/// Maximum number of additional misses that are needed if the same rates hold in one try and not in the next.
+/// The maximum number of additional failures that are required if rates both pass and fail.
 const MORE_MISSES: u32 = 3;
-/// After this many misses in a row, a rate that once held does not count any more.
+/// After this many consecutive failures, a rate that passed earlier no longer counts as passing.
 const RELAPSES: u32 = 8;
-/// Bounds that differ by no more than this share are an answer, even if the user wanted a more exact one.
+/// A search that stops early has a result if its bounds are within this relative difference, even if the user requested
+/// a higher precision.
 const CLOSE: f64 = 0.1;
 /// Maximum number of steps in a search.
 const MOST_TRIES: u32 = 100;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Came {
-    /// All limits held.
+    /// All thresholds passed.
     Held,
-    /// A limit was missed.
+    /// A threshold failed.
     Missed,
-    /// A limit was missed, and trying again would not change that.
+    /// A threshold failed, and a retry would not change that.
     MissedForGood,
 }
 
@@ -33,19 +34,19 @@ pub(crate) enum Came {
 pub(crate) struct Rates {
     from: f64,
     to: f64,
-    /// Share by which the bounds of the answer may differ.
+    /// The maximum relative difference between the bounds of the result.
     precision: f64,
-    /// True for numbers of things, which have no fractions.
+    /// True when searching for a count, which must be an integer.
     is_whole: bool,
-    /// Rates that held, in ascending order.
+    /// The rates that passed, in ascending order.
     held: Vec<f64>,
-    /// Rates above all that held, each with its number of misses.
+    /// The failed rates above all passing rates, each with its number of failures.
     missed: Vec<(f64, u32)>,
-    /// How often the same rate held in one try and was missed in another.
+    /// How often a rate passed in one attempt and failed in another.
     surprises: u32,
-    /// Misses in a row of the highest rate that held.
+    /// Consecutive failures of the highest passing rate.
     relapses: u32,
-    /// True if the highest rate that held did so again after the last miss of another rate.
+    /// True if the highest passing rate passed again after the last failure of another rate.
     is_checked: bool,
     tries: u32,
 }
@@ -79,7 +80,7 @@ impl Rates {
         self.held.last().copied()
     }
 
-    /// The lowest missed rate above the highest that held.
+    /// Returns the lowest failed rate above the highest passing rate.
     pub(crate) fn lowest_missed(&self) -> Option<f64> {
         self.lowest().map(|(rate, _)| rate)
     }
@@ -89,9 +90,9 @@ impl Rates {
         missed.min_by(|(one, _), (other, _)| one.total_cmp(other))
     }
 
-    /// True if the two bounds are good enough when there is no time to try them again.
+    /// Returns true if the bounds are a usable result although there is no time left to confirm them.
     pub(crate) fn is_close(&self) -> bool {
-        // A single miss may be a bad moment. Nor is a rate a bound if it held once and was missed since.
+        // A single failure may be noise. A rate that passed but has failed since is not a valid bound either.
         let bounds = self.highest_held().zip(self.lowest());
         bounds.is_some_and(|(held, (missed, misses))| {
             self.relapses == 0
@@ -100,7 +101,7 @@ impl Rates {
         })
     }
 
-    /// True if the search has made so many steps that it would never end.
+    /// Returns true if the search has reached the maximum number of steps without converging.
     pub(crate) fn is_restless(&self) -> bool {
         self.tries >= MOST_TRIES
     }
@@ -127,7 +128,7 @@ impl Rates {
                 return;
             }
             self.relapses = 0;
-            // The server has become slower: rates close to this one may not hold any more either.
+            // The server has become slower, so nearby rates may no longer pass either.
             self.held.retain(|held| *held <= rate / 2.0);
         }
         let times = if came == Came::Missed { 1 } else { u32::MAX };
@@ -141,7 +142,7 @@ impl Rates {
         }
     }
 
-    /// The next rate to try; `None` if the answer is exact enough or there is none.
+    /// Returns the next rate to try, or `None` if the search has converged or cannot find a result.
     pub(crate) fn next(&self) -> Option<f64> {
         if self.is_restless() {
             return None;
@@ -164,7 +165,7 @@ impl Rates {
         }
     }
 
-    /// A rate that was not tried yet and makes the answer more exact, if there is one.
+    /// Returns an untried rate that narrows the bounds, if there is one.
     fn new_rate(&self) -> Option<f64> {
         let next = match (self.highest_held(), self.lowest_missed()) {
             (None, None) => self.from,
@@ -182,12 +183,12 @@ impl Rates {
     }
 }
 
-/// Rounds to three digits, which are easy to read; to more only if the precision needs them.
+/// Rounds to three significant digits for readability, or to more if `precision` requires them.
 fn rounded(rate: f64, precision: f64) -> f64 {
     // The logarithm for 0.001 may be slightly above 3.
     let after_first = (-precision.log10() - 1e-9).ceil().max(2.0);
     let digits = rate.log10().floor() - after_first;
-    // Use whole powers of ten, because floats hold their fractions only approximately.
+    // Use integer powers of ten, because floats represent negative powers only approximately.
     if digits >= 0.0 {
         let unit = 10_f64.powf(digits);
         (rate / unit).round() * unit

@@ -1,4 +1,4 @@
-//! A step that sends requests at one rate.
+//! A search step that sends requests at a fixed rate.
 
 use causes::{
     MEASURED, Numbers, STREAM_WAIT,
@@ -11,38 +11,38 @@ use crate::{Config, Step};
 
 /// Warm-up before each step, for connections and caches.
 const WARM_UP_SECONDS: u64 = 1;
-/// Minimum number of requests above a percentile: with fewer, it would be chance.
+/// The minimum number of samples above a percentile. With fewer, the percentile is mostly noise.
 const BEYOND_PERCENTILE: f64 = 10.0;
-/// Minimum number of errors that a limit on their share must allow, so that a single one never decides.
+/// The minimum number of errors that an error ratio threshold must allow, so that a single error never fails a step.
 const ERRORS: f64 = 2.0;
-/// Longest duration of a step, whatever its limits need.
+/// The maximum duration of a step, even if its thresholds need more samples.
 const LONGEST_SECONDS: f64 = 60.0;
-/// Minimum number of steps that fit into the user's time limit.
+/// The minimum number of steps that must fit into the user's time limit.
 const LEAST_STEPS: f64 = 8.0;
-/// A step lasts this many times as long as the limits allow an answer to take. In a shorter step, more requests are under way
-/// at the end than halfway even if the server keeps up.
+/// A step lasts this multiple of the highest latency that the thresholds allow. In a shorter step, more requests are in
+/// flight at the end than at the midpoint even if the server keeps up.
 const LONGEST_TIMES: f64 = 2.0;
-/// There are clients for the requests of this many seconds, so that the server does not have to wait for them. If limits
-/// allow longer times, there are more clients.
+/// A step has enough clients for this many seconds of requests, so that clients are not the bottleneck. If the
+/// thresholds allow higher latencies, it has more.
 const CLIENTS_SECONDS: f64 = 2.0;
 const LEAST_CLIENTS: u64 = 10;
 const MOST_CLIENTS: u64 = 5000;
-/// Streams on one connection that API servers handle without making others wait.
+/// The number of streams per connection that API servers handle without queueing.
 const CLIENTS_OF_CONNECTION: u64 = 100;
-/// Default limits.
 const LIMITS: [&str; 2] = ["response p99 < 1s", "errors ratio < 0.1%"];
 
-/// Expressions that [`Backlog::new`] needs.
+/// The metric expressions that [`Backlog::new`] needs.
 const BACKLOG: [&str; 3] = ["unanswered", "dropped", "unanswered_halfway"];
-/// A rate is too high if more than this share of a step's requests piles up: in a longer step, a limit would be missed.
+/// A step fails if its backlog grows by more than this fraction of its requests, because a threshold would fail in a
+/// longer step.
 const PILED_UP_SHARE: f64 = 0.004;
-/// Fewer requests do not count as piled up.
+/// A backlog of up to this many requests is ignored.
 const LEAST_PILE: f64 = 5.0;
-/// If more than this share of the requests is not sent because all clients are waiting, the server has reached its
-/// limit, too.
+/// A step also fails if more than this fraction of its requests is never sent because all clients are waiting for
+/// responses.
 const UNSENT_SHARE: f64 = 0.002;
 
-/// Sends requests at any rate.
+/// Sends the requests of a profile at the rate of each step.
 pub(crate) struct Load {
     profile: Value,
     clients: u64,
@@ -51,11 +51,11 @@ pub(crate) struct Load {
     chosen_connections: Option<u64>,
     limits: Vec<String>,
     least_seconds: u64,
-    /// Longest duration of a step, unless the user wants a longer one.
+    /// The maximum duration of a step, unless `min_seconds` is longer.
     most_seconds: f64,
-    /// Number of requests that the limits need.
+    /// The number of requests that the thresholds need as samples.
     least_requests: f64,
-    /// The longest time that a limit allows.
+    /// The highest latency that any threshold allows.
     longest_seconds: f64,
     runners: u32,
 }
@@ -97,7 +97,7 @@ impl Load {
         &self.limits
     }
 
-    /// The rate in the profile; 0 if it has none.
+    /// Returns the rate in the profile, or 0 if it has none.
     pub(crate) fn own_rate(&self) -> f64 {
         let rate = self.profile.pointer("/specs/0/rate");
         rate.and_then(Value::as_f64).unwrap_or(0.0)
@@ -114,7 +114,7 @@ impl Load {
         })
     }
 
-    /// Description for a dry run.
+    /// Describes the search for a dry run.
     pub(crate) fn plan(&self) -> String {
         format!(
             "steps of at least {} s and {:.0} requests each, until one of these does not hold: {}",
@@ -124,19 +124,19 @@ impl Load {
         )
     }
 
-    /// How long to send at a rate, in seconds.
+    /// Returns the duration of a step at `rate`, in seconds.
     pub(crate) fn seconds(&self, rate: f64) -> u64 {
         let seconds = (self.least_requests / rate).max(self.longest_seconds * LONGEST_TIMES);
         let seconds = seconds.min(self.most_seconds).ceil() as u64;
         seconds.max(self.least_seconds)
     }
 
-    /// Sends requests at one rate, and judges the result.
+    /// Sends requests at `rate`, and evaluates the thresholds.
     pub(crate) fn step(&self, rate: f64, name: &str) -> Result<Step, Failure> {
         let seconds = self.seconds(rate);
         let profile = self.at(rate / f64::from(self.runners), seconds).to_string();
         let load = load::Phase::start(name, &profile, self.runners)?;
-        // Begin only now: runners may take long to start, and the server is idle until then.
+        // Start reading the server metrics only now: runners may be slow to start, and the server is idle until then.
         let reading = servers::Reading::start();
         let outcome = load.wait()?;
         if !outcome.is_completed() {
@@ -173,8 +173,8 @@ impl Load {
         })
     }
 
-    /// The profile at a rate. It gets more clients than it names if the rate needs them, unless the user chose their
-    /// number.
+    /// Builds the profile for a step. It gets more clients than configured if the rate needs them, unless the user
+    /// fixed their number.
     fn at(&self, rate: f64, seconds: u64) -> Value {
         let clients = self.chosen_clients.unwrap_or_else(|| {
             let clients = rate * CLIENTS_SECONDS * self.longest_seconds.max(1.0);
@@ -197,7 +197,7 @@ impl Load {
             .and_then(Value::as_object_mut)
         {
             spec.remove("total");
-            // The phase must have the name of its step alone, by which it is judged.
+            // The phase must have exactly the name of its step, because thresholds are evaluated by phase name.
             spec.remove("name");
             spec.insert("rate".to_owned(), json!(rate));
             spec.insert("duration".to_owned(), json!(seconds));
@@ -208,13 +208,13 @@ impl Load {
     }
 }
 
-/// `response p99 <= 1s` as `response`, `p99`, `1s`.
+/// Splits a threshold such as `response p99 <= 1s` into `response`, `p99` and `1s`.
 fn words(limit: &str) -> impl Iterator<Item = &str> {
     let words = limit.split(|c: char| c.is_whitespace() || "<>=".contains(c));
     words.filter(|word| !word.is_empty())
 }
 
-/// Number of requests that a step needs so that chance decides no limit.
+/// Returns the number of requests that a step needs so that no threshold is decided by noise.
 fn least_requests(limits: &[String]) -> f64 {
     let needed = limits.iter().map(|limit| {
         let share = |word: &str| Some(word.strip_suffix('%')?.parse::<f64>().ok()? / 100.0);
@@ -227,7 +227,7 @@ fn least_requests(limits: &[String]) -> f64 {
     needed.fold(0.0, f64::max)
 }
 
-/// The longest time that a limit allows.
+/// Returns the highest latency that any of the thresholds allows, in seconds.
 pub(crate) fn longest_seconds(limits: &[String]) -> f64 {
     let times = limits.iter().filter_map(|limit| {
         let time = go_duration::parse(words(limit).last()?).ok()?;
@@ -239,18 +239,18 @@ pub(crate) fn longest_seconds(limits: &[String]) -> f64 {
 /// How far the server was behind at the end of a step.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Backlog {
-    /// Number of requests without an answer when the last one was due.
+    /// The number of requests without a response at the scheduled time of the last request.
     pub(crate) unanswered: f64,
-    /// Number of those that were not even sent, because all clients were waiting.
+    /// The number of pending requests that were never sent because all clients were waiting.
     pub(crate) unsent: f64,
-    /// Number of requests without an answer if nothing piles up.
+    /// The expected number of pending requests if the server keeps up.
     pub(crate) usual: f64,
     pub(crate) rate: f64,
     pub(crate) of_seconds: f64,
 }
 
 impl Backlog {
-    /// `measured` holds the values of [`BACKLOG`].
+    /// `values` holds the values of [`BACKLOG_EXPRESSIONS`].
     fn new(measured: &[Option<f64>], rate: f64, of_seconds: f64) -> Self {
         let at = |index: usize| measured.get(index).copied().flatten().unwrap_or(0.0);
         Self {
@@ -262,22 +262,23 @@ impl Backlog {
         }
     }
 
-    /// The time in which the unanswered requests were due.
+    /// Returns the backlog as seconds of load.
     pub(crate) fn seconds(&self) -> f64 {
         self.unanswered / self.rate
     }
 
-    /// True if requests were not sent because all clients waited for answers.
+    /// Returns true if requests were not sent because all clients were waiting for responses.
     fn all_wait(&self) -> bool {
         self.unsent > self.pile(UNSENT_SHARE)
     }
 
-    /// True if requests pile up: a server that keeps up has no more under way at the end than before.
+    /// Returns true if the backlog is growing. A server that keeps up has no more requests in flight at the end than
+    /// before.
     pub(crate) fn piles_up(&self) -> bool {
         self.all_wait() || self.unanswered - self.usual > self.pile(PILED_UP_SHARE)
     }
 
-    /// A backlog above this number of requests is no accident.
+    /// Returns the number of requests above which a backlog is significant.
     fn pile(&self, share: f64) -> f64 {
         (share * self.rate * self.of_seconds).max(LEAST_PILE)
     }

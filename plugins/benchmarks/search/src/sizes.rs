@@ -1,4 +1,4 @@
-//! A step in which so many things exist at once: nodes, watchers, or objects of any kind.
+//! A search step that scales the number of nodes, watchers or objects instead of the rate.
 
 use std::cell::{Cell, RefCell};
 
@@ -13,56 +13,55 @@ use crate::{
     requests::{Load, longest_seconds},
 };
 
-/// Changes under way at once.
+/// The concurrency of creates and deletes.
 const IN_FLIGHT: u32 = 100;
-/// Objects handed to the host in one call.
+/// The number of objects passed to the host in one call.
 const CHUNK: usize = 100;
 /// Label of the search's objects.
 const LABEL: &str = "search";
-/// At least one in so many objects is created anew for each step.
+/// Each step creates at least one in this many of its objects.
 const NEW_PART: usize = 10;
-/// How long to wait for objects to reach their condition if no limit says so, and for deleted ones to go.
+/// The timeout for objects to reach their condition if no threshold implies one, and for deleted objects to disappear.
 const LONGEST_WAIT_MS: u64 = 120_000;
-/// If more than this share of the watches fails, there are too many.
+/// A step fails if more than this fraction of its watches fails.
 const FAILED_SHARE: f64 = 0.001;
-/// Longest time that watchers go on beside a step, in seconds.
+/// The maximum duration of the watches that run concurrently with a step, in seconds.
 const LONGEST_SECONDS: u64 = 600;
-/// Watches on one connection.
 const WATCHES_OF_CONNECTION: u64 = 100;
 
-/// What grows instead of the rate.
+/// What to increase instead of the rate.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) enum Grow {
     /// Virtual nodes.
     Nodes {},
-    /// Clients that hold a watch each. Contains the configuration of the generator `watch`.
+    /// Clients that each keep one watch open. The value is the configuration of the `watch` generator.
     Watchers(Value),
     /// Copies of an object.
     Objects {
-        /// The object. Each copy gets a name of its own, and the namespace of the search.
+        /// The manifest of the object. Each copy gets a unique name and the namespace of the search.
         manifest: Value,
-        /// Type of the condition that each copy has to reach, such as `Ready`.
+        /// The type of the condition that each copy must reach, such as `Ready`.
         condition: Option<String>,
     },
 }
 
-/// Makes any number of things exist, and measures then.
+/// Scales nodes, watchers or objects to the size of each step, and measures at that size.
 pub(crate) struct Sizes<'c> {
     grow: &'c Grow,
-    /// The load whose limits have to hold at every size.
+    /// The load whose thresholds must pass at every size.
     load: Option<Load>,
     limits: &'c [String],
     /// Name of the search's namespace, and value of [`LABEL`].
     name: String,
-    /// Where the objects are; empty if their kind has no namespaces.
+    /// The namespace of the objects. Empty if their kind is cluster-scoped.
     namespace: String,
     step_seconds: u64,
-    /// Names of the objects that exist, the oldest first.
+    /// The names of the existing objects, oldest first.
     objects: RefCell<Vec<String>>,
-    /// Number of objects that were ever created.
+    /// The total number of objects created so far.
     created: Cell<u64>,
-    /// Pools of nodes that exist, with their numbers of nodes.
+    /// The existing node pools with their node counts.
     pools: RefCell<Vec<(String, u64)>>,
 }
 
@@ -97,7 +96,7 @@ impl<'c> Sizes<'c> {
         load.map_or(Ok(()), |load| load.validate(load.own_rate()))
     }
 
-    /// What grows, in the plural.
+    /// Returns the plural noun for the growing quantity.
     pub(crate) fn what(&self) -> &'static str {
         match self.grow {
             Grow::Nodes {} => "nodes",
@@ -106,7 +105,7 @@ impl<'c> Sizes<'c> {
         }
     }
 
-    /// Description for a dry run.
+    /// Describes the search for a dry run.
     pub(crate) fn plan(&self) -> String {
         let until = match self.limits() {
             [] => "they cannot be created or do not reach their condition".to_owned(),
@@ -119,20 +118,20 @@ impl<'c> Sizes<'c> {
         self.load.as_ref().map_or(self.limits, Load::limits)
     }
 
-    /// How long to measure at each size.
+    /// Returns how long to measure at each size, in seconds.
     pub(crate) fn seconds(&self) -> u64 {
         let load = self.load.as_ref();
         load.map_or(self.step_seconds, |load| load.seconds(load.own_rate()))
     }
 
-    /// Makes a place for objects.
+    /// Creates the namespace for the objects, and detects whether their kind is namespaced.
     pub(crate) fn prepare(&mut self) -> Result<(), Failure> {
         let Grow::Objects { manifest, .. } = self.grow else {
             return Ok(());
         };
         cluster::create_namespace(&self.name, &[])?;
         match cluster::list(&kind(manifest), &Scope::namespace(&self.name)) {
-            // The kind has no namespaces.
+            // The kind is cluster-scoped.
             Err(failure) if failure.code == "invalid" => {}
             Err(failure) if !matches!(&*failure.code, "denied" | "forbidden") => {
                 return Err(failure);
@@ -142,7 +141,7 @@ impl<'c> Sizes<'c> {
         Ok(())
     }
 
-    /// Reaches a size and judges whether all limits hold there.
+    /// Scales to `size`, and evaluates the thresholds at that size.
     pub(crate) fn step(&self, size: f64, name: &str) -> Result<Step, Failure> {
         let size = size as u64;
         let reading = servers::Reading::start();
@@ -172,7 +171,7 @@ impl<'c> Sizes<'c> {
         {
             return load.step(load.own_rate(), name);
         }
-        // Limits of a load say nothing if it was not sent.
+        // The thresholds of a load do not apply if the load was not sent.
         let limits = if self.load.is_some() {
             &[]
         } else {
@@ -181,7 +180,7 @@ impl<'c> Sizes<'c> {
         let more = [&MEASURED[..], &[STREAM_WAIT]].concat();
         let judged = judge(&self.creations(name), limits, &more, &reading)?;
         judged.check(missed.is_empty())?;
-        // What could not be created now can be created no better a moment later.
+        // If nodes or objects could not be created, an immediate retry would fail too.
         let is_certain = !missed.is_empty() && !matches!(self.grow, Grow::Watchers(_));
         if missed.is_empty() {
             missed = judged.missed;
@@ -200,7 +199,7 @@ impl<'c> Sizes<'c> {
         })
     }
 
-    /// Adds or deletes pools until there are so many nodes. A pool is there when its nodes are ready.
+    /// Adds or deletes pools until there are `size` nodes, and waits for new nodes to be ready. Returns the failures.
     fn nodes(&self, size: u64) -> Result<Vec<String>, Failure> {
         let mut pools = self.pools.borrow_mut();
         let count = |pools: &[(String, u64)]| pools.iter().map(|(_, nodes)| nodes).sum::<u64>();
@@ -238,7 +237,7 @@ impl<'c> Sizes<'c> {
         }
     }
 
-    /// Creates or deletes objects until there are so many, and waits for their condition.
+    /// Creates or deletes objects until there are `size`, and waits for their condition. Returns the failures.
     fn objects(
         &self,
         manifest: &Value,
@@ -251,7 +250,7 @@ impl<'c> Sizes<'c> {
             namespace: self.namespace.clone(),
             ..Scope::everywhere().labels(format!("{LABEL}={}", self.name))
         };
-        // Some objects have to be new at each size, as only those show how long they take.
+        // Each step must create some new objects, because only those provide latency samples.
         let size = size as usize;
         let old = self.shrink(size - size.div_ceil(NEW_PART), &kind, &scope)?;
         let reached = Milestone::new("reached");
@@ -293,13 +292,14 @@ impl<'c> Sizes<'c> {
         report_times(&tracker, old, name);
         tracker.stop();
         if outcome.failed > 0 {
-            // Some of the new objects do not exist, and the next size must not count them.
+            // Some of the new objects do not exist, so the next step must not count them.
             self.shrink(old, &kind, &scope)?;
         }
         Ok(missed)
     }
 
-    /// Name of the phase in which a step creates objects. The limits of a load are not about that phase.
+    /// Returns the name of the phase in which a step creates objects. The thresholds of a load do not apply to that
+    /// phase.
     fn creations(&self, step: &str) -> String {
         match &self.load {
             Some(_) => format!("creations for {step}"),
@@ -307,7 +307,7 @@ impl<'c> Sizes<'c> {
         }
     }
 
-    /// Deletes the newest objects until there are at most so many, and returns how many there are.
+    /// Deletes the newest objects until at most `max_objects` remain. Returns the number that remain.
     fn shrink(&self, most: usize, kind: &Kind, scope: &Scope) -> Result<usize, Failure> {
         let mut objects = self.objects.borrow_mut();
         let old = objects.len().min(most);
@@ -323,13 +323,13 @@ impl<'c> Sizes<'c> {
         Ok(old)
     }
 
-    /// Never the name of a deleted object, which may take a while to go.
+    /// Returns an unused name. Names are never reused, because a deleted object may still be terminating.
     fn new_name(&self) -> String {
         self.created.set(self.created.get() + 1);
         format!("{}-{}", self.name, self.created.get())
     }
 
-    /// A copy of the object, with a label to find all copies by.
+    /// Builds a copy of the manifest, with a label that selects all copies.
     fn object(&self, manifest: &Value, name: &str) -> Value {
         let mut object = manifest.clone();
         object["metadata"]["name"] = json!(name);
@@ -341,8 +341,8 @@ impl<'c> Sizes<'c> {
     }
 }
 
-/// Reports how long objects took from their creation to their condition. The first `old` objects reached it before the
-/// tracker began, and have no time.
+/// Reports the latency from the creation of each object to its condition. The first `existing` objects reached it
+/// before the tracker started, so they have no latency.
 fn report_times(tracker: &Tracker, old: usize, step: &str) {
     let mut times = Vec::new();
     let mut seen = old;
@@ -368,7 +368,7 @@ fn report_times(tracker: &Tracker, old: usize, step: &str) {
     run::report_distribution("reached", &[part], &times);
 }
 
-/// Does the same with many objects.
+/// Applies `operation` to each object in one bulk operation.
 fn change(
     name: &str,
     objects: &[String],
@@ -387,7 +387,7 @@ fn kind(manifest: &Value) -> Kind {
     Kind::new(text("apiVersion"), text("kind"))
 }
 
-/// Begins to hold so many watches.
+/// Starts a load that keeps `size` watches open.
 fn watch(config: &Value, size: u64, seconds: u64, name: &str) -> Result<load::Phase, Failure> {
     let mut config = config.clone();
     config["holdSeconds"] = json!(seconds);
@@ -398,9 +398,9 @@ fn watch(config: &Value, size: u64, seconds: u64, name: &str) -> Result<load::Ph
     load::Phase::start(name, &profile.to_string(), 1)
 }
 
-/// Why a step of so many seconds had too few watches.
+/// Returns the reasons why a step of `seconds` did not sustain its watches, if any.
 fn failed(watches: &load::Outcome, seconds: u64) -> Vec<String> {
-    // A watch that opened after the step was not there together with the others.
+    // A watch that opened after the end of the step was not open concurrently with the others.
     let opened_after = watches.response_p99_ns as f64 / 1e9;
     if opened_after > seconds as f64 {
         return vec![format!(

@@ -1,21 +1,22 @@
-//! Exporter `csv`: one table of the report, as RFC 4180 has it. Times are in seconds, and a number that was not measured is an
-//! empty cell.
+//! Exporter `csv`: writes one table of the report as CSV (RFC 4180). Durations are in seconds. A value that was not
+//! measured is an empty cell.
 
 use kperf_sdk::{
     exporter::prelude::*,
     report::{Labels, Metric},
 };
 
-/// Writes one table as CSV. In a directory the file has the name of the table.
+/// Writes one table as CSV. If the output is a directory, the file is named after the table.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 struct Config {
-    /// A row for each kind of request in each phase (`requests`) or in each second (`seconds`), for each distribution of other
-    /// times, such as the start of pods (`times`), or for each other number (`metrics`).
+    /// The table to write. `requests` has a row per request type and phase, `seconds` a row per request type and
+    /// second, `times` a row per other latency distribution (such as pod startup), and `metrics` a row per other
+    /// metric.
     table: Table,
 }
 
-// Serialize, so that the schema can show the default.
+// Derives `Serialize` so that the schema can show the default.
 #[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Table {
@@ -71,7 +72,7 @@ impl Exporter for Csv {
     }
 }
 
-/// The header first.
+/// CSV rows, starting with the header.
 type Rows<'a> = Box<dyn Iterator<Item = String> + 'a>;
 
 fn with_header<'a>(header: String, rows: impl Iterator<Item = String> + 'a) -> Rows<'a> {
@@ -88,7 +89,7 @@ fn of_seconds(report: &Report) -> Rows<'_> {
     of_requests(seconds.map(|one| (&*one.phase, one.start_unix_us, one.length_ns, &*one.series)))
 }
 
-/// Each part of a run is the name of its phase, its start, its length, and its requests.
+/// Builds a row per series and period. A period is a tuple of phase name, start time, duration and request series.
 fn of_requests<'a>(
     parts: impl Iterator<Item = (&'a str, u64, u64, &'a [Series])> + 'a,
 ) -> Rows<'a> {
@@ -180,8 +181,9 @@ fn labels(labels: &Labels) -> String {
     text(&pairs.collect::<Vec<_>>().join(" "))
 }
 
-/// A cell with the text of a plugin or a server. Spreadsheets compute a cell that begins like a formula, even within quotes, unless
-/// an apostrophe comes first. Those that expect semicolons begin a cell after each of them.
+/// Quotes text from a plugin or a server and guards against CSV injection. Spreadsheets evaluate a cell that starts
+/// like a formula, even within quotes, unless it starts with an apostrophe. Spreadsheets that use semicolons as
+/// separators start a new cell after each semicolon.
 fn text(text: &str) -> String {
     let text = kperf_text::line(text).replace('"', "\"\"");
     let guard = |part: &str| {

@@ -1,4 +1,4 @@
-//! Says in sentences whether the run was good, and what a person should notice.
+//! Summarises a run: its result, its thresholds and any warnings.
 
 use kperf_sdk::report::{Outcome, Report, Severity};
 
@@ -7,7 +7,7 @@ use crate::{
     units::{beside, capital, number, percent, time},
 };
 
-/// True if a sentence is good news, which decides its colour.
+/// Status of a message, which determines its colour.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mark {
     Good,
@@ -27,7 +27,7 @@ impl Mark {
     }
 }
 
-/// A sentence for a person, and whether it is good news.
+/// A line of the summary and its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct News {
     pub(crate) mark: Mark,
@@ -41,16 +41,16 @@ fn news(mark: Mark, text: impl Into<String>) -> News {
     }
 }
 
-/// Share of failed requests from which on the page mentions them.
+/// Minimum error ratio at which the summary lists an error class.
 const MANY_FAILED: f64 = 0.001;
-/// A server is busy if it uses this share of all cores.
+/// CPU utilisation at which an API server is reported as busy.
 const BUSY_SERVER: f64 = 0.85;
-/// There is a long tail if the 99th percentile is this many times the median.
+/// Latency is reported as long-tailed if p99 exceeds p50 by this factor.
 const LONG_TAIL: f64 = 20.0;
-/// Maximum number of classes of errors, and of findings, that are shown.
+/// Maximum number of error classes listed, and separately of findings.
 const MOST: usize = 5;
 
-/// The answer in a sentence. A comparison in which some numbers are undecided is not shown as a success.
+/// Returns the overall result as one line. A comparison with inconclusive metrics is not shown as a success.
 pub(crate) fn headline(report: &Report, is_run: bool) -> News {
     let is_open = || report.findings.iter().any(|one| one.code == "not-measured");
     let mark = match report.answer.outcome() {
@@ -67,7 +67,7 @@ pub(crate) fn headline(report: &Report, is_run: bool) -> News {
     news(mark, capital(&text))
 }
 
-/// `10 000 requests: half of them within 1.2 ms, 99 % within 4 ms`.
+/// Formats the request count and latency: `10 000 requests: p50 1.2 ms, p99 4 ms`.
 fn requests(report: &Report) -> String {
     let times = &report.overall.response_time;
     let within = |q| times.quantile_ns(q).map(|ns| time(ns as f64 / 1e9));
@@ -80,7 +80,7 @@ fn requests(report: &Report) -> String {
     }
 }
 
-/// A sentence for each limit, beginning with those that were missed.
+/// Returns a message for each threshold, failed thresholds first.
 pub(crate) fn limits(report: &Report) -> Vec<News> {
     let mut limits: Vec<_> = report.thresholds.iter().collect();
     limits.sort_by_key(|one| one.passed);
@@ -102,7 +102,7 @@ pub(crate) fn limits(report: &Report) -> Vec<News> {
     shown.collect()
 }
 
-/// What stands out: errors, pauses of the server, a busy server or a busy load generator.
+/// Returns warnings about errors, server stalls, a busy server or a saturated load generator.
 pub(crate) fn notable(report: &Report) -> Vec<News> {
     let mut all = Vec::new();
     let sent = report.overall.sent.max(1) as f64;
@@ -153,7 +153,7 @@ pub(crate) fn notable(report: &Report) -> Vec<News> {
     all
 }
 
-/// Explains a class of errors.
+/// Describes an error class, adding the meaning of well-known HTTP status codes.
 fn in_words(class: &str) -> String {
     let meaning = match class {
         "http/429" => "Too Many Requests: the server protects itself",
@@ -167,7 +167,7 @@ fn in_words(class: &str) -> String {
     format!("{} ({meaning})", class.trim_start_matches("http/"))
 }
 
-/// The longest pause, and how many there were.
+/// Reports the longest stall and the number of stalls.
 fn paused(report: &Report) -> Option<News> {
     let pauses = pauses::of(report);
     let mut longest = pauses.clone();
@@ -184,7 +184,7 @@ fn paused(report: &Report) -> Option<News> {
     Some(news(Mark::Bad, text))
 }
 
-/// The priority level that rejected most requests.
+/// Reports the API Priority and Fairness (APF) rejection counter with the highest value, and its priority level.
 fn rejected(report: &Report) -> Option<News> {
     let metrics = report.metrics.iter();
     let most = metrics

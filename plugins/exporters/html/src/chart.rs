@@ -1,4 +1,4 @@
-//! Draws line charts as SVG, in the colours of the page.
+//! Renders line charts as SVG, using the page's CSS colour variables.
 
 use plotters::{
     coord::Shift,
@@ -14,15 +14,15 @@ use crate::{
     units::{number, time},
 };
 
-/// Width and height in the SVG's own units. The page scales the picture.
+/// Width and height in SVG user units. The page scales the image.
 pub(crate) const SIZE: (u32, u32) = (560, 240);
-/// Space around everything, on the right for half a word, and for the words at the axes.
+/// Margin on all sides, right margin (wide enough for half a tick label), and sizes of the axis label areas.
 const MARGIN: u32 = 6;
 const RIGHT: u32 = 24;
 const LABELS: (u32, u32) = (64, 24);
-/// Left and right end of the area for lines.
+/// Left and right edges of the plot area.
 pub(crate) const AREA: [u32; 2] = [MARGIN + LABELS.0, SIZE.0 - RIGHT];
-/// Placeholders, which are replaced by the page's colours after drawing.
+/// Placeholder colours, replaced by CSS variables after rendering.
 const INK: RGBColor = RGBColor(1, 0, 100);
 const GRID: RGBColor = RGBColor(1, 0, 101);
 const MARK: RGBColor = RGBColor(1, 0, 102);
@@ -33,7 +33,7 @@ pub(crate) const COLOURS: usize = 8;
 pub(crate) enum Unit {
     Seconds,
     Number,
-    /// Each value is an index into this list.
+    /// Each value is an index into this list of labels.
     Words(&'static [&'static str]),
 }
 
@@ -65,9 +65,9 @@ pub(crate) struct Figure {
     pub(crate) x: Unit,
     pub(crate) y: Unit,
     pub(crate) lines: Vec<Line>,
-    /// Where phases begin, by name.
+    /// Labelled vertical markers, such as the start of each phase.
     pub(crate) marks: Vec<(f64, String)>,
-    /// Parts of the run that stand out.
+    /// Highlighted time ranges.
     pub(crate) shaded: Vec<Span>,
 }
 
@@ -75,14 +75,14 @@ fn colour(line: usize) -> RGBColor {
     RGBColor(1, 0, (line % COLOURS) as u8)
 }
 
-/// A chart, and the values at the ends of its axes.
+/// A rendered chart and the range of its x axis.
 pub(crate) struct Chart {
     pub(crate) svg: String,
     pub(crate) left: f64,
     pub(crate) right: f64,
 }
 
-/// Draws a figure; `None` if there is nothing to draw.
+/// Renders a figure. Returns `None` if there is nothing to draw.
 pub(crate) fn draw_figure(figure: &Figure) -> Option<Chart> {
     let points = || figure.lines.iter().flat_map(|line| &line.points);
     let bounds = |of: fn(&(f64, f64)) -> f64| {
@@ -142,11 +142,11 @@ fn draw<'a>(
         .bold_line_style(GRID)
         .light_line_style(TRANSPARENT)
         .x_label_formatter(&|value| match figure.x {
-            // The title below the chart has the unit.
+            // The axis title already gives the unit.
             Unit::Seconds => number(*value),
             unit => unit.show(*value),
         })
-        // Labels of an axis have no zeros after the point.
+        // Drop trailing decimal zeros from tick labels.
         .y_label_formatter(&|value| {
             let shown = figure.y.show(*value);
             shown
@@ -183,7 +183,7 @@ fn draw<'a>(
         };
         for part in line.points.chunk_by(|one, next| next.0 - one.0 <= longest) {
             chart.draw_series(LineSeries::new(part.iter().copied(), style))?;
-            // Mark the points if there are few, because the line alone would not show where they are.
+            // Draw dots if there are few points, because the line alone would not show their positions.
             if line.points.len() <= 24 || part.len() == 1 {
                 let dots = part.iter();
                 let dots = dots.map(|point| Circle::new(*point, 3, colour(line.colour).filled()));
@@ -194,7 +194,7 @@ fn draw<'a>(
     area.present()
 }
 
-/// Longest distance between two points that a line may connect. Between points further apart, data is missing.
+/// Returns the largest gap between two points that a line may connect. A larger gap means that data is missing.
 fn longest_step(points: &[(f64, f64)]) -> f64 {
     let mut steps: Vec<f64> = points.windows(2).map(|two| two[1].0 - two[0].0).collect();
     steps.sort_by(f64::total_cmp);
@@ -202,7 +202,7 @@ fn longest_step(points: &[(f64, f64)]) -> f64 {
     usual.map_or(f64::INFINITY, |usual| usual * 1.8)
 }
 
-/// Replaces the placeholders by the page's colours, which differ between light and dark mode.
+/// Replaces the placeholder colours with CSS variables, which differ between light and dark mode.
 fn themed(svg: &str) -> String {
     let hex = |colour: RGBColor| format!("#{:02X}{:02X}{:02X}", colour.0, colour.1, colour.2);
     let mut text = svg.to_owned();

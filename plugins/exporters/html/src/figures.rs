@@ -1,4 +1,4 @@
-//! Chooses the charts: times and rates over the run, the server's load, and how times are distributed.
+//! Builds the chart data: latency and throughput over time, API server CPU usage, and latency distributions.
 
 use std::collections::BTreeMap;
 
@@ -10,18 +10,18 @@ use crate::{
     pauses::{self, Span},
 };
 
-/// Maximum number of lines in a chart; more could not be told apart.
+/// Maximum number of lines in a chart. More lines would be hard to distinguish.
 const MOST_LINES: usize = 4;
-/// Maximum number of phases that a chart marks.
+/// Maximum number of phase markers in a chart.
 const MOST_MARKS: usize = 6;
-/// Minimum number of rates for a curve of times over rates.
+/// Minimum number of distinct rates for the chart of latency by request rate.
 const LEAST_STEPS: usize = 4;
-/// Shortest interval, in seconds, that says something about a server's rate.
+/// Minimum scrape interval that gives a meaningful rate.
 const LEAST_SECONDS: f64 = 0.5;
 const PERCENTILES: [f64; 7] = [0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 1.0];
 const PERCENTILE_WORDS: &[&str] = &["50 %", "75 %", "90 %", "95 %", "99 %", "99.9 %", "100 %"];
 
-/// All charts that have something to show.
+/// Builds all figures that have data to show.
 pub(crate) fn of(reports: &[Report]) -> Vec<Figure> {
     let history = match reports {
         [report] => Some(history::figure(report)),
@@ -41,18 +41,18 @@ pub(crate) fn of(reports: &[Report]) -> Vec<Figure> {
         .collect()
 }
 
-/// The side of a comparison to which a run belongs: `before` or `after`.
+/// Returns the run's side in a comparison: `before` or `after`.
 pub(crate) fn side(run: &Report) -> &str {
     run.label("side").unwrap_or("run")
 }
 
-/// Name of a compared run. Its file says more than its number.
+/// Returns the display name of a compared run. The file name is more informative than the run ID.
 pub(crate) fn name(run: &Report) -> &str {
     let file = run.label("side").and_then(|_| run.label("file"));
     file.unwrap_or(&run.run_id)
 }
 
-/// A line of a compared run, in the colour of its side.
+/// Builds the line for a compared run, coloured by its side.
 fn of_run(run: &Report, points: Vec<(f64, f64)>) -> Line {
     Line {
         name: side(run).to_owned(),
@@ -61,7 +61,7 @@ fn of_run(run: &Report, points: Vec<(f64, f64)>) -> Line {
     }
 }
 
-/// Gives each line a colour of its own.
+/// Assigns a distinct colour to each line.
 fn coloured(lines: impl IntoIterator<Item = (String, Vec<(f64, f64)>)>) -> Vec<Line> {
     let lines = lines.into_iter().enumerate();
     lines
@@ -78,7 +78,7 @@ fn second(report: &Report, interval: &Interval) -> f64 {
     begin + interval.length_ns as f64 / 2e9
 }
 
-/// When an incident began and ended, in seconds since the start.
+/// Returns the start and end of the incident, in seconds since the start of the run.
 fn incident(report: &Report) -> Option<Span> {
     Some(Span {
         begin: report.metric("incident_begin")?,
@@ -104,7 +104,7 @@ fn marks(reports: &[Report]) -> Vec<(f64, String)> {
         .collect()
 }
 
-/// The incident or the pauses, if there is only one run: those of several would overlap.
+/// Returns the incident or the stalls of a single run. With several runs, the spans would overlap.
 fn shaded(reports: &[Report]) -> Vec<Span> {
     match reports {
         [report] => incident(report).map_or_else(|| pauses::of(report), |one| vec![one]),
@@ -112,14 +112,14 @@ fn shaded(reports: &[Report]) -> Vec<Span> {
     }
 }
 
-/// One point for each interval that has a value.
+/// Returns a point for each interval that has a value.
 fn over_time(report: &Report, value: impl Fn(&Interval) -> Option<f64>) -> Vec<(f64, f64)> {
     let points = report.intervals.iter();
     let points = points.filter_map(|one| Some((second(report, one), value(one)?)));
     points.collect()
 }
 
-/// The most frequent kinds of requests.
+/// Returns the names of the series with the most requests.
 fn most_frequent(report: &Report) -> Vec<&str> {
     let mut series: Vec<&Series> = report.series.iter().collect();
     series.sort_by_key(|one| std::cmp::Reverse(one.sent));
@@ -130,7 +130,7 @@ fn most_frequent(report: &Report) -> Vec<&str> {
         .collect()
 }
 
-/// Names of series without their queries, which are long, unless only the queries distinguish the series.
+/// Strips the long query strings from series names, unless the names would no longer be unique.
 fn short<'a>(names: &[&'a str]) -> Vec<&'a str> {
     let short = names
         .iter()
@@ -149,7 +149,7 @@ fn quantile(interval: &Interval, name: &str, q: f64) -> Option<f64> {
     Some(series.response_time.quantile_ns(q)? as f64 / 1e9)
 }
 
-/// A chart over the time of the runs, with their phases and pauses.
+/// Builds a figure with elapsed time on the x axis, including phase markers and stalls.
 fn over_runs(reports: &[Report], title: &'static str, y: Unit, lines: Vec<Line>) -> Figure {
     Figure {
         title,
@@ -190,7 +190,8 @@ fn response_times(reports: &[Report]) -> Figure {
     over_runs(reports, title, Unit::Seconds, lines)
 }
 
-/// Requests a second in each interval, without the short rest at the end of a phase, which says nothing about a rate.
+/// Returns the request rate in each interval. Skips the short partial interval at the end of a phase, whose rate is not
+/// meaningful.
 fn per_second(report: &Report, count: fn(&Series) -> u64) -> Vec<(f64, f64)> {
     let lengths = report.intervals.iter().map(|one| one.length_ns);
     let longest_ns = lengths.max().unwrap_or(0);
@@ -217,7 +218,7 @@ fn rates(reports: &[Report]) -> Figure {
     over_runs(reports, "Requests a second", Unit::Number, lines)
 }
 
-/// Cores that each API server used, if its metrics were read during the run.
+/// Plots the CPU cores used by each API server, if its metrics were scraped during the run.
 fn servers(reports: &[Report]) -> Figure {
     let by_instance = |report: &Report| {
         let mut lines: BTreeMap<String, Vec<(f64, f64)>> = BTreeMap::new();
@@ -225,7 +226,7 @@ fn servers(reports: &[Report]) -> Figure {
         for metric in used.filter(|one| one.name == "server_interval_cores_used") {
             let label = |key: &str| metric.labels.get(key).map_or("", String::as_str);
             let number_of = |key: &str| label(key).parse::<f64>().unwrap_or(0.0);
-            // Two readings in quick succession say nothing about a rate.
+            // Two scrapes in quick succession do not give a meaningful rate.
             if number_of("length") >= LEAST_SECONDS {
                 let line = lines.entry(label("instance").to_owned()).or_default();
                 line.push((number_of("at"), metric.value));
@@ -248,7 +249,7 @@ fn servers(reports: &[Report]) -> Figure {
     over_runs(reports, title, Unit::Number, lines)
 }
 
-/// Response times by rate, for a run that tried several rates.
+/// Plots latency against request rate, for a run with several rates.
 fn curve(reports: &[Report]) -> Figure {
     let mut lines = Vec::new();
     for report in reports {
@@ -294,7 +295,7 @@ fn curve(reports: &[Report]) -> Figure {
     }
 }
 
-/// Percentiles of requests, or of what a benchmark timed.
+/// Plots the percentiles of request latency, or of a benchmark's latency distributions.
 fn percentiles(reports: &[Report]) -> Figure {
     let points = |times: &Histogram| -> Vec<(f64, f64)> {
         let points = (0..).zip(PERCENTILES);
@@ -309,7 +310,7 @@ fn percentiles(reports: &[Report]) -> Figure {
                 .iter()
                 .filter(|one| one.times.count > 0 && one.label("set").unwrap_or("").is_empty())
                 .collect();
-            // The slowest come first, because people ask about those.
+            // The slowest distributions are of most interest, so they come first.
             all.sort_by_key(|one| std::cmp::Reverse(one.times.quantile_ns(0.99)));
             let all = all.into_iter().take(MOST_LINES);
             coloured(all.map(|one| (one.name.clone(), points(&one.times))))

@@ -1,20 +1,20 @@
-//! Draws the numbers of a history over its runs, with a mark where they became worse or better.
+//! Plots the metrics of a history across its runs, with markers at regressions and improvements.
 
 use kperf_sdk::report::{Metric, Report};
 
 use crate::chart::{Figure, Line, Unit};
 
-/// Name of the metrics that have the value of a number in each run.
+/// Name of the report metrics that hold a metric's value in each run.
 const VALUE: &str = "history";
-/// Maximum number of lines; more could not be told apart.
+/// Maximum number of lines. More lines would be hard to distinguish.
 const MOST_LINES: usize = 4;
 
-/// True if the report is about a series of runs.
+/// Returns true if the report describes a series of runs.
 pub(crate) fn is_history(report: &Report) -> bool {
     report.metrics.iter().any(|one| one.name == VALUE)
 }
 
-/// Times only, as one axis has one unit. The report begins with what matters most.
+/// Plots only durations, because an axis has one unit. The report lists the most important metrics first.
 pub(crate) fn figure(report: &Report) -> Figure {
     let mut lines: Vec<Line> = Vec::new();
     let mut marks: Vec<(f64, String)> = Vec::new();
@@ -32,7 +32,7 @@ pub(crate) fn figure(report: &Report) -> Figure {
             }),
             None => continue,
         }
-        // The other lines change at about the same run, and their marks would overlap.
+        // Mark only the first line: the others change at about the same run, and their markers would overlap.
         if lines.len() == 1 && value.labels.contains_key("verdict") {
             marks.push((run, label(value, "run").to_owned()));
         }

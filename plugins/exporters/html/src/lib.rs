@@ -1,11 +1,12 @@
-//! Exporter `html`: one page for people, which opens without a network.
+//! Exporter `html`: writes a self-contained HTML report that opens offline.
 //!
 //! ```text
-//! report → pauses → answer (good or not, and what stands out) ─┐
-//!                 → figures (what is drawn) → chart (as SVG) ──┴→ page (HTML, with its style and a few lines of script)
+//! report → stalls → summary (result and warnings) ────────────┐
+//!                 → figures (chart data) → chart (SVG) ───────┴→ page (HTML with inline CSS and a small script)
 //! ```
 //!
-//! Input: a report, or a comparison with its runs, which are drawn over each other. Output: one file, `report.html` in a directory.
+//! Input: a report, or a comparison and its runs, which are overlaid in the charts. Output: one file, named
+//! `report.html` if the output is a directory.
 
 mod answer;
 mod chart;
@@ -19,14 +20,14 @@ mod units;
 
 use kperf_sdk::exporter::prelude::*;
 
-/// Name of the file if the destination is a directory.
+/// File name used if the output is a directory.
 const FILE: &str = "report.html";
 
-/// Writes a page for people. In a directory the file is `report.html`.
+/// Writes a self-contained HTML report. If the output is a directory, the file is named `report.html`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {
-    /// Title of the page. If empty, it says what the run did.
+    /// Title of the report. If empty, the title is derived from the run.
     title: String,
 }
 
@@ -65,7 +66,7 @@ impl Exporter for Html {
 impl Html {
     fn write(&self, report: &Report, runs: &[Report]) -> Result<(), Failure> {
         let page = page::of(report, runs, &self.title).into_string();
-        // The page has texts from plugins, servers and other people's reports: replace characters that could do harm.
+        // The page contains untrusted text from plugins, servers and third-party reports, so replace unsafe characters.
         let page = kperf_text::printable(&page);
         let mut output = if self.to_directory {
             Output::open_in(&self.sink, FILE)?

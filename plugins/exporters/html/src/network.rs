@@ -1,4 +1,4 @@
-//! Results of a network benchmark: how fast each pair of workers was, the slowest first.
+//! Renders the results of a network benchmark for each pair of workers, slowest first.
 
 use std::collections::BTreeSet;
 
@@ -11,26 +11,26 @@ use crate::{
     units::{capital, in_unit, with_interval},
 };
 
-/// Labels that say between which workers, over which path and with which parameters a metric was measured.
+/// Labels that identify a pair: its workers, traffic path and parameters.
 const PAIR_LABELS: [&str; 4] = [CLIENT, SERVER, PATH, VARIANT];
 const CLIENT: &str = "client_worker";
 const SERVER: &str = "server_worker";
 const PATH: &str = "traffic_path";
 const VARIANT: &str = "variant";
-/// Metrics about a pair that do not come from the tool.
+/// Per-pair metrics that the benchmark tool does not produce.
 const ABOUT_PAIRS: [&str; 3] = ["network_samples", "network_success", "network_error"];
 const INTERVAL: &str = "_ci95";
-/// Maximum number of workers in a matrix. If there are more, only the table of all pairs is shown.
+/// Maximum number of workers in a matrix. With more workers, the matrix is omitted.
 const MOST_WORKERS: usize = 24;
 /// Maximum number of columns for the tool's additional metrics.
 const MOST_COLUMNS: usize = 12;
 
 pub(crate) struct Network<'a> {
     report: &'a Report,
-    /// Name of the metric that the benchmark is about.
+    /// Name of the benchmark's primary metric.
     main: &'a str,
     unit: &'a str,
-    /// First the pairs that could not be measured, then the others, the slowest first.
+    /// Pairs that could not be measured come first, followed by the others from slowest to fastest.
     pairs: Vec<Pair<'a>>,
 }
 
@@ -38,14 +38,14 @@ pub(crate) struct Network<'a> {
 struct Pair<'a> {
     labels: &'a Labels,
     mean: Option<f64>,
-    /// Half the width of the mean's confidence interval.
+    /// Half-width of the confidence interval of the mean.
     half: Option<f64>,
     samples: f64,
     error: Option<&'a str>,
 }
 
 impl<'a> Network<'a> {
-    /// `None` if the report is not about a network benchmark.
+    /// Returns `None` if the report is not from a network benchmark.
     pub(crate) fn of(report: &'a Report) -> Option<Self> {
         let metrics = || report.metrics.iter();
         let mut measured = metrics().filter(|one| is_measured(one));
@@ -92,7 +92,7 @@ impl<'a> Network<'a> {
         workers
     }
 
-    /// `iperf3-tcp between 3 workers`.
+    /// Returns a title such as `iperf3-tcp between 3 workers`.
     pub(crate) fn title(&self) -> String {
         let benchmark = self
             .pairs
@@ -101,7 +101,7 @@ impl<'a> Network<'a> {
         format!("{benchmark} between {} workers", self.workers().len())
     }
 
-    /// The slowest pair and the fastest one that were measured.
+    /// Returns the slowest and the fastest of the measured pairs.
     fn slowest_and_fastest(&self) -> Option<(&Pair<'a>, &Pair<'a>)> {
         let slowest = self.pairs.iter().find(|pair| pair.mean.is_some())?;
         Some((slowest, self.pairs.last()?))
@@ -128,7 +128,8 @@ impl<'a> Network<'a> {
         News { mark, text }
     }
 
-    /// Says what to compare the slowest pair with, and how far the numbers can be trusted; empty without numbers.
+    /// Compares the slowest pair with the fastest and describes the statistical confidence. Empty if no pair was
+    /// measured.
     pub(crate) fn trust(&self) -> String {
         let mut text = String::new();
         let Some((slowest, fastest)) = self.slowest_and_fastest() else {
@@ -160,7 +161,7 @@ impl<'a> Network<'a> {
         text
     }
 
-    /// Client and server, and whatever else distinguishes the pair from others between these two.
+    /// Names a pair by its client and server, adding the path and variant if they differ between pairs.
     fn name(&self, pair: &Pair<'_>) -> String {
         let mut name = format!("{} → {}", label(pair, CLIENT), label(pair, SERVER));
         for (key, word) in [(PATH, " by "), (VARIANT, ", ")] {
@@ -180,7 +181,7 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// Matrices, then all pairs with everything that the tool measured.
+    /// Renders the matrices, followed by tables of all pairs and all measured metrics.
     pub(crate) fn tables(&self) -> Markup {
         let mut groups: Vec<(&str, &str)> = Vec::new();
         for pair in &self.pairs {
@@ -198,7 +199,7 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// A matrix of clients and servers. Slower pairs are darker.
+    /// Renders a client-by-server matrix. Slower pairs are darker.
     fn matrix(&self, path: &str, variant: &str) -> Markup {
         let of_group =
             |pair: &&Pair<'_>| label(pair, PATH) == path && label(pair, VARIANT) == variant;
@@ -246,7 +247,7 @@ impl<'a> Network<'a> {
         }
     }
 
-    /// Shows how results depend on where the two workers run, and on the path between them.
+    /// Renders the results grouped by worker placement and traffic path.
     fn places(&self) -> Markup {
         let place = |pair: &Pair<'_>| {
             let placement = label(pair, "placement").replace('_', " ");
@@ -267,7 +268,7 @@ impl<'a> Network<'a> {
                 None => places.push((place, vec![mean])),
             }
         }
-        // If there is only one kind of place, the table would repeat the matrix.
+        // With a single group, the table would repeat the matrix.
         if places.len() < 2 {
             return html! {};
         }
@@ -298,7 +299,7 @@ impl<'a> Network<'a> {
     fn all(&self) -> Markup {
         let pairs = self.pairs.iter();
         let of_pairs: BTreeSet<&String> = pairs.flat_map(|pair| pair.labels.keys()).collect();
-        // A tool may measure the same thing in several ways, which its own labels distinguish.
+        // A tool may measure a metric in several ways, which it distinguishes by its own labels.
         let column = |one: &'a Metric| -> (&'a str, Vec<(&'a String, &'a String)>) {
             let own = one.labels.iter().filter(|(key, _)| !of_pairs.contains(key));
             (&one.name, own.collect())
@@ -310,7 +311,7 @@ impl<'a> Network<'a> {
                 columns.push(column);
             }
         }
-        // The main metric has its own column already.
+        // The main metric already has a column.
         if let Some(main) = columns.iter().position(|(name, _)| *name == self.main) {
             columns.remove(main);
         }
@@ -363,7 +364,7 @@ fn pair_key(labels: &Labels) -> [Option<&String>; 4] {
     PAIR_LABELS.map(|key| labels.get(key))
 }
 
-/// True for the mean of what a tool measured.
+/// Returns true if the metric is the mean of a value that the tool measured.
 fn is_measured(metric: &Metric) -> bool {
     metric.labels.contains_key(CLIENT)
         && metric.name.starts_with("network_")
@@ -371,7 +372,7 @@ fn is_measured(metric: &Metric) -> bool {
         && !ABOUT_PAIRS.contains(&&*metric.name)
 }
 
-/// `bandwidth` for `network_bandwidth_bits_per_second`, because the number has the unit.
+/// Returns `bandwidth` for `network_bandwidth_bits_per_second`. The unit is shown with the value instead.
 fn words(name: &str) -> String {
     let name = name.trim_start_matches("network_");
     let units = ["_bits_per_second", "_seconds", "_bytes"];

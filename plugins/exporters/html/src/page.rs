@@ -1,4 +1,4 @@
-//! The page: the answer first, then pictures, then tables, then what is needed to do it again.
+//! Lays out the HTML report: the summary, charts, tables, and the details needed to reproduce the run.
 
 use kperf_sdk::report::{Histogram, Labels, LoadGeneratorStatus, Report, Series};
 use maud::{DOCTYPE, Markup, PreEscaped, html};
@@ -18,14 +18,14 @@ const POLICY: &str =
 const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
-/// Columns of every table of times.
+/// Percentile columns of every latency table.
 const QUANTILES: [(&str, f64); 4] = [
     ("50 %", 0.5),
     ("90 %", 0.9),
     ("99 %", 0.99),
     ("slowest", 1.0),
 ];
-/// Metrics of a comparison, with the titles of their columns.
+/// Metrics of a comparison and their column headers.
 const CHANGES: [(&str, &str); 5] = [
     ("before", "before"),
     ("after", "after"),
@@ -33,10 +33,10 @@ const CHANGES: [(&str, &str); 5] = [
     ("change_low", "at least"),
     ("change_high", "at most"),
 ];
-/// Maximum number of a benchmark's metrics that are shown.
+/// Maximum number of benchmark metrics shown.
 const MOST_METRICS: usize = 40;
 
-/// The whole page. If there are `runs`, `report` compares them.
+/// Renders the whole page. If `runs` is not empty, `report` is their comparison.
 pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
     let network = Network::of(report).filter(|_| runs.is_empty());
     let network = network.as_ref();
@@ -53,10 +53,10 @@ pub(crate) fn of(report: &Report, runs: &[Report], title: &str) -> Markup {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
-                // The page loads nothing, and with this policy the browser makes sure of that.
+                // The page loads no external resources, and this policy makes the browser enforce that.
                 meta http-equiv="Content-Security-Policy" content=(POLICY);
                 title { (title) }
-                // Keeps the browser from asking for an icon.
+                // Prevents the browser from requesting a favicon.
                 link rel="icon" href="data:,";
                 style { (PreEscaped(STYLE)) }
             }
@@ -104,7 +104,7 @@ fn title_of(
         ("", description, _) => description.to_owned(),
         (title, _, _) => title.to_owned(),
     };
-    // Numbers from the simulator must not pass for those of a server, whatever the title says.
+    // Always name the simulator in the title, so that its results are not mistaken for those of a real server.
     if is_simulated {
         format!("{title} against the simulator")
     } else {
@@ -136,7 +136,7 @@ fn answer(report: &Report, is_run: bool, network: Option<&Network<'_>>) -> Marku
         Some(of_pairs) if report.answer.message.is_empty() => (of_pairs, None),
         of_pairs => (answer::headline(report, is_run), of_pairs),
     };
-    // In a comparison, the table of changes has the limits.
+    // In a comparison, the table of changes covers the thresholds.
     let limits = if is_run {
         answer::limits(report)
     } else {
@@ -187,7 +187,7 @@ fn picture(figure: &Figure) -> Markup {
         return html! {};
     };
     let lines = figure.lines.iter().map(|line| {
-        // Four digits are more than a chart shows.
+        // Four decimal places exceed the resolution of a chart.
         let short = |value: f64| format!("{value:.4e}").parse().unwrap_or(value);
         let points = line.points.iter();
         let points: Vec<_> = points
@@ -204,8 +204,8 @@ fn picture(figure: &Figure) -> Markup {
         "lines": lines.collect::<Vec<_>>(),
     });
     html! {
-        // Replaces control characters before they are written as JSON, which would only escape them: the script would
-        // show them again.
+        // Replace control characters before serialising. JSON would only escape them, and the script would display them
+        // again.
         figure data-chart=(kperf_text::value(&data)) {
             figcaption {
                 strong { (figure.title) }
@@ -232,7 +232,7 @@ fn times(of: &Histogram) -> impl Iterator<Item = Cell> + '_ {
     })
 }
 
-/// Names of all columns: `before`, then the quantiles.
+/// Returns the `leading` column headers followed by the percentile headers.
 fn with_times<'a>(before: &[&'a str]) -> Vec<&'a str> {
     let quantiles = QUANTILES.iter().map(|(name, _)| *name);
     before.iter().copied().chain(quantiles).collect()
@@ -298,12 +298,12 @@ fn with_labels(name: &str, labels: &Labels) -> String {
     }
 }
 
-/// True if the numbers are about a subset of the objects. Another row is about all of them.
+/// Returns true if the labels select a subset of the objects. Another row covers all objects.
 fn is_of_set(labels: &Labels) -> bool {
     labels.get("set").is_some_and(|set| !set.is_empty())
 }
 
-/// Labels that do not have the same value everywhere.
+/// Returns the labels whose values are not the same in all label sets.
 fn telling<'a>(labels: &Labels, all: impl Iterator<Item = &'a Labels> + Clone) -> Labels {
     let differs = |key: &String, text: &String| all.clone().any(|one| one.get(key) != Some(text));
     let labels = labels.iter().filter(|(key, text)| differs(key, text));
@@ -353,7 +353,7 @@ fn metrics(report: &Report) -> Markup {
     table("Numbers of the run", &["number", "value"], &rows)
 }
 
-/// A table of what the comparison says about each number.
+/// Renders the comparison result for each metric.
 fn changes(comparison: &Report) -> Markup {
     let metrics = || comparison.metrics.iter();
     let rows: Vec<_> = metrics()
@@ -390,7 +390,8 @@ fn changes(comparison: &Report) -> Markup {
     table("Changes", &head, &rows)
 }
 
-/// Above a hundredfold, the exact size of a change does not matter.
+/// Formats a relative change with its sign. Changes above a hundredfold are capped, because their exact size does not
+/// matter.
 fn signed(change: f64) -> String {
     if change >= 100.0 {
         return format!("over +{}", percent(100.0));
@@ -398,8 +399,8 @@ fn signed(change: f64) -> String {
     format!("{}{}", if change > 0.0 { "+" } else { "" }, percent(change))
 }
 
-/// A row for each series of the first metric, with what the others have of the same labels. The text beside a name is a label
-/// that only this metric has.
+/// Builds a row for each series of the first metric, with the values of the other metrics that have the same labels.
+/// Each entry of `metrics` is a metric name and an additional label value that the metric must have (empty for none).
 fn of_server(report: &Report, metrics: &[(&str, &str)]) -> Vec<(String, Vec<Cell>)> {
     let first = metrics.first().map_or("", |(name, _)| name);
     let rows = report.metrics.iter().filter(|one| one.name == first);
@@ -465,7 +466,7 @@ fn of_runs(reports: &[Report]) -> Markup {
     table("Runs", &with_times(&["run", "sent", "failed"]), &rows)
 }
 
-/// One run of each side is enough, because all runs of a side are alike.
+/// Returns the first run of each side. All runs of a side have the same setup.
 fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
     let mut first: Vec<&Report> = Vec::new();
     for report in reports {
@@ -479,7 +480,7 @@ fn first_of_each_side(reports: &[Report]) -> Vec<&Report> {
     first
 }
 
-/// What one needs to know to repeat the run.
+/// Renders the details needed to reproduce the run.
 fn again(reports: &[Report]) -> Markup {
     html! {
         @for report in first_of_each_side(reports) {

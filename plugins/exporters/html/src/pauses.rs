@@ -1,17 +1,18 @@
-//! Finds pauses: times in which requests waited and the server answered almost nothing.
+//! Detects stalls: periods in which requests were pending but the server sent almost no responses.
 
 use kperf_sdk::report::{Interval, Report};
 
-/// An interval with less than this share of the usual answers is part of a pause.
+/// An interval with less than this fraction of the median response count is part of a stall.
 const FEW: f64 = 0.1;
-/// If a phase usually has fewer answers in an interval, an interval without any may be chance.
+/// Phases with a lower median response count per interval are skipped, because an empty interval could be random
+/// variation.
 const LEAST_USUAL: u64 = 10;
-/// Longest gap, in seconds, between intervals that count as neighbours.
+/// Maximum gap between intervals that count as adjacent.
 const NEXT_SECONDS: f64 = 0.1;
-/// Shorter intervals, in seconds, are ignored.
+/// Shorter intervals are ignored.
 const LEAST_SECONDS: f64 = 0.5;
 
-/// A part of a run, in seconds since its start.
+/// A time range, in seconds since the start of the run.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) struct Span {
     pub(crate) begin: f64,
@@ -24,13 +25,13 @@ impl Span {
     }
 }
 
-/// How long an interval was without its usual answers, in seconds.
+/// Estimates how many seconds of an interval were stalled, from its response count relative to the median.
 fn idle_seconds(interval: &Interval, usual: u64) -> f64 {
     let share = answers(interval) as f64 / usual.max(1) as f64;
     (1.0 - share.min(1.0)) * interval.length_ns as f64 / 1e9
 }
 
-/// The longest response time of an interval, in seconds.
+/// Returns the maximum response time in an interval, in seconds.
 fn longest(interval: &Interval) -> f64 {
     let series = interval.series.iter();
     let longest_ns = series.map(|one| one.response_time.max_ns).max();
@@ -54,7 +55,7 @@ pub(crate) fn of(report: &Report) -> Vec<Span> {
         if usual < LEAST_USUAL {
             continue;
         }
-        // Skip the beginning, where the first requests have not had time to be answered.
+        // Skip the start of the phase, before the first responses have arrived.
         let mut numbered = phase.iter().enumerate();
         let answered = numbered.by_ref().skip_while(|(_, one)| answers(one) == 0);
         for (number, interval) in answered {
@@ -70,15 +71,15 @@ pub(crate) fn of(report: &Report) -> Vec<Span> {
             match pauses.last_mut() {
                 Some(last) if begin - last.end < NEXT_SECONDS => last.end = end,
                 _ => {
-                    // The pause began during the interval before.
+                    // The stall started during the previous interval.
                     let before = number.checked_sub(1).and_then(|number| phase.get(number));
                     let earlier = before.map_or(0.0, |one| idle_seconds(one, usual));
                     let begin = begin - earlier;
                     pauses.push(Span { begin, end });
                 }
             }
-            // The pause ended during the next interval. The longest response time there belongs to a request that waited for the whole
-            // pause.
+            // The stall ended during the next interval. The maximum response time in that interval belongs to a request
+            // that waited for the whole stall.
             if let (Some(pause), Some(next)) = (pauses.last_mut(), phase.get(number + 1)) {
                 let latest = end + next.length_ns as f64 / 1e9;
                 pause.end = (pause.begin + longest(next)).max(end).min(latest);

@@ -1,13 +1,13 @@
-//! Tables whose columns sort.
+//! Renders sortable tables.
 
 use maud::{Markup, html};
 
 use crate::units::number;
 
-/// Maximum number of rows in a table: nobody reads thousands.
+/// Maximum number of rows in a table, to keep it readable.
 const MOST_ROWS: usize = 200;
 
-/// A number, and the text that shows it.
+/// A numeric value, used for sorting, and its display text.
 pub(crate) struct Cell {
     pub(crate) value: f64,
     pub(crate) text: String,
@@ -22,7 +22,7 @@ impl Cell {
     }
 }
 
-/// The first column is text, the others are numbers.
+/// Renders a table. The first column is text and the others are numeric.
 pub(crate) fn table(title: &str, head: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
     html! {
         @if !rows.is_empty() {

@@ -1,4 +1,4 @@
-//! The plugin as the host sees it.
+//! Tests the plugin through its host-facing interface.
 
 use kperf_sdk::{report, report::labels, testing};
 
@@ -25,7 +25,7 @@ fn series(name: &str, sent: u64, failed: u64) -> report::Series {
     }
 }
 
-/// A run of ten seconds. Nothing is answered in the fifth and sixth.
+/// Builds a ten-second run with no responses in the fifth and sixth seconds.
 fn stalled() -> Report {
     let intervals = (0..10_u32).map(|index| report::Interval {
         phase: "load".to_owned(),
@@ -101,7 +101,7 @@ fn nothing_is_loaded_and_nothing_from_outside_is_markup() {
     for outside in ["src=", "@import", "url(", "fetch("] {
         assert!(!page.contains(outside), "{outside}");
     }
-    // Colours are variables of the page, for light and dark mode.
+    // Colours are CSS variables, to support light and dark mode.
     assert!(
         page.contains("var(--line0)") && !page.contains("#0100"),
         "{page}"
@@ -149,7 +149,7 @@ fn the_short_rest_of_a_phase_is_no_peak() {
 #[test]
 fn a_pause_is_as_long_as_the_longest_wait() {
     let mut report = stalled();
-    // The pause began in the middle of the fourth second, and the first requests to be answered had waited for three.
+    // The stall starts in the middle of the fourth second, and the first responses after it took three seconds.
     report.intervals[3].series[0].succeeded = 50;
     report.intervals[6].series[0].response_time.max_ns = 3_000_000_000;
     let pauses = pauses::of(&report);
@@ -269,7 +269,7 @@ fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
     let at = |name: &str| shown.rfind(&format!("<td>{name}</td>")).expect("a row");
     assert!(at("b → a") < at("a → &lt;c&gt;") && at("a → &lt;c&gt;") < at("a → b"));
 
-    // A metric that the tool measured in two ways has two columns.
+    // A metric that the tool measured in two ways gets two columns.
     for (test, value) in [("tcp_bw", 30.0), ("tcp_lat", 60.0)] {
         let mut cpu = metric("cpu", "a", "b", value, "percent");
         cpu.labels.insert("test".to_owned(), test.to_owned());
@@ -280,7 +280,7 @@ fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
         assert!(shown.contains(part), "{part}: {shown}");
     }
 
-    // The answer mentions a pair that could not be measured.
+    // The summary mentions a pair that could not be measured.
     report.metrics.retain(|one| one.value < 2e10);
     let shown = page(report, Vec::new());
     assert!(

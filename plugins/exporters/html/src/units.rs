@@ -1,4 +1,4 @@
-//! Numbers on the page: rounded as everywhere else, and with typographic spaces.
+//! Formats values for the HTML report, with the project's standard rounding and typographic spaces.
 
 use kperf_text::Amount;
 
@@ -6,12 +6,12 @@ pub(crate) fn in_unit(value: f64, unit: &str) -> String {
     set(&Amount::new(value, unit))
 }
 
-/// A number with enough digits to tell it from its limit.
+/// Formats a value with enough digits to distinguish it from its threshold.
 pub(crate) fn beside(value: f64, limit: f64, unit: &str) -> String {
     set(&Amount::beside(value, limit, unit))
 }
 
-/// A number, and half the width of its confidence interval.
+/// Formats a value with the half-width of its confidence interval.
 pub(crate) fn with_interval(value: f64, half: Option<f64>, unit: &str) -> String {
     set(&Amount::with_interval(value, half, unit))
 }
@@ -20,7 +20,7 @@ pub(crate) fn time(seconds: f64) -> String {
     in_unit(seconds, "seconds")
 }
 
-/// A time in nanoseconds; a dash if there is none.
+/// Formats a duration in nanoseconds, or a dash for `None`.
 pub(crate) fn time_ns(ns: Option<u64>) -> String {
     ns.map_or_else(|| "–".to_owned(), |ns| time(ns as f64 / 1e9))
 }
@@ -41,7 +41,7 @@ pub(crate) fn capital(text: &str) -> String {
     text
 }
 
-/// Puts thin spaces between thousands, and keeps the unit on the line of its number.
+/// Separates thousands with thin spaces, and joins the unit to the number with a non-breaking space.
 fn set(amount: &Amount) -> String {
     let (sign, digits) = match amount.digits.strip_prefix('-') {
         Some(digits) => ("−", digits),

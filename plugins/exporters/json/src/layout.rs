@@ -1,13 +1,13 @@
-//! Indents JSON for people. An array of numbers or texts stays on one line, as it may have a million.
+//! Pretty-prints JSON. An array of numbers or strings stays on one line, because it may have a million elements.
 
 use std::io::{self, Write};
 
-/// Adds line breaks to compact JSON, and two spaces for each level.
+/// A writer that adds line breaks and two-space indentation to compact JSON.
 pub(crate) struct Indented<W> {
     to: W,
-    /// For each open bracket, true if its values are on lines of their own.
+    /// For each open bracket, whether its values are written on separate lines.
     open: Vec<bool>,
-    /// A bracket that was just opened. The next character decides about its layout.
+    /// The bracket that was just opened. The next character determines its layout.
     opened: Option<u8>,
     is_text: bool,
     is_escaped: bool,

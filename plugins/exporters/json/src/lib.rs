@@ -1,5 +1,5 @@
-//! Exporter `json`: the report as it is, one JSON document on a file or standard output. `sdk/report` has its types and
-//! its schema.
+//! Exporter `json`: writes the report as a single JSON document to a file or standard output. The types and the schema
+//! are in `sdk/report`.
 
 mod layout;
 
@@ -16,13 +16,13 @@ struct Config {
     compact: bool,
     /// Include the measurements of each interval of the run, under `intervals`.
     intervals: bool,
-    /// Include the complete histograms of every series in every interval. Without this, intervals have only
-    /// percentiles.
+    /// Include the full histograms of every series in every interval. By default, intervals contain only percentiles.
     interval_histograms: bool,
-    /// Include the complete histograms of sums: `overall` and `series` of the run, and `overall` of its phases. Without
-    /// them a document is half as large, and `kperf-host merge` can still read it.
+    /// Include the full histograms of aggregates: the run's `overall` and `series`, and each phase's `overall`.
+    /// Omitting them halves the size of the document, and `kperf-host merge` can still read it.
     derived_histograms: bool,
-    /// Has no effect, because intervals of a long run are joined. Before the first release, it limited their size.
+    /// Has no effect, because the intervals of a long run are merged. Before the first release, this option limited
+    /// their size.
     max_interval_bytes: Option<u64>,
 }
 
@@ -65,7 +65,7 @@ impl Exporter for Json {
         samples::load(0, &mut report);
         self.config.leave_out(&mut report);
         let mut output = Output::open(&self.sink)?;
-        // Write the document piece by piece, because a report with raw data is large.
+        // Stream the document, because a report with raw data is large.
         if self.config.compact {
             serde_json::to_writer(&mut output, &report)?;
         } else {
@@ -95,7 +95,7 @@ impl Config {
     }
 }
 
-/// Removes the complete histograms; percentiles stay.
+/// Removes the full histograms and keeps the percentiles.
 fn forget<'a>(all: impl IntoIterator<Item = &'a mut Series>) {
     for series in all {
         series.response_time.hdr_v2_deflate_base64.clear();

@@ -1,4 +1,4 @@
-//! The plugin as the host sees it, and its output against the schema.
+//! Tests the plugin through its host-facing interface and validates its output against the schema.
 
 use boon::{Compiler, SchemaIndex, Schemas};
 use kperf_sdk::{
@@ -111,7 +111,7 @@ fn report() -> Report {
     }
 }
 
-/// Runs the plugin as the host would and returns what it wrote, after a check against the schema.
+/// Runs the plugin as the host would, validates the output against the schema and returns it.
 fn written(config: Value) -> (String, Value) {
     testing::reset();
     let context = BeginContext {
@@ -143,7 +143,7 @@ fn schema() -> (Schemas, SchemaIndex) {
 fn a_full_report_is_valid_and_comes_back() {
     let (text, _) = written(json!({ "intervalHistograms": true }));
     let mut back: Report = serde_json::from_str(&text).unwrap();
-    // Neither is a number of JSON.
+    // JSON cannot represent NaN or infinity.
     assert!(back.phases[0].metrics[0].value.is_nan());
     assert!(back.thresholds[1].limit.is_nan());
     back.phases[0].metrics[0].value = 0.0;

@@ -1,26 +1,25 @@
-//! What the test cases of a report are.
+//! Converts a report into JUnit test cases.
 //!
-//! Input: the report. Output: the run as a whole first, then phases in their order, then thresholds. The test case for
-//! the run fails if its exit code is not 0, and then lists everything that went wrong.
+//! The test case for the whole run comes first, followed by the phases in order and then the thresholds. The run's test
+//! case fails if the exit code is not 0, and then lists every failure.
 //!
-//! A measurement that was left out is a case that was skipped.
+//! A measurement that was not performed becomes a skipped test case.
 //!
-//! No two cases have the same name, since readers of JUnit take such cases for tries of one test. Names do not depend on
-//! what was measured: the loads of a search, which are named by their rates, are one case.
+//! Test case names are unique, because JUnit consumers treat duplicates as retries of one test. Names do not depend on
+//! measured values: the phases of a search, which are named after their rates, form a single test case.
 //!
-//! Phases whose names begin with `[step: NN]` are ClusterLoader2's: those of one step are one case with its name, and
-//! errors that name the step are its failures. Steps that measure have no phases: a metric `case` has the length of each
-//! measurement, and its name as the label `case`.
+//! Phases whose names start with `[step: NN]` come from ClusterLoader2. The phases of a step form one test case named
+//! after the step, and errors that name the step are its failures. Measurement steps have no phases: a `case` metric
+//! holds the duration of each measurement, with its name in the `case` label.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use kperf_sdk::report::{self, EndState, Outcome};
 
-/// Code of findings about measurements that were left out. Their texts begin with the measurement's name:
-/// `NAME is not measured here`, or `judged`.
+/// Code of findings about skipped measurements. Their messages start with the measurement name: `NAME is not ...`.
 const NOT_MEASURED: &str = "not-measured";
 
-/// Name of the measurement at the beginning of such a text.
+/// Extracts the measurement name from the message of a `not-measured` finding.
 fn measurement(message: &str) -> &str {
     let named = message.split_once(" is not ");
     named.map_or_else(|| first_word(message), |(name, _)| name)
@@ -39,9 +38,9 @@ pub(crate) struct Suite {
 pub(crate) struct Case {
     pub(crate) name: String,
     pub(crate) length_ns: u64,
-    /// A line for each thing that went wrong; empty = passed.
+    /// One message per failure. Empty if the test case passed.
     pub(crate) failures: Vec<String>,
-    /// Why the test case was skipped, if it was.
+    /// The reason, if the test case was skipped.
     pub(crate) skipped: Option<String>,
 }
 
@@ -54,7 +53,7 @@ impl Suite {
     }
 }
 
-/// The test suite of a run. Empty names are replaced by those in the report.
+/// Builds the test suite for a run. Empty names default to values from the report.
 pub(crate) fn suite(whole: &report::Report, suite: &str, test: &str) -> Suite {
     let config_name = name_of_test_config(whole);
     let has_steps = whole.phases.iter().any(|one| step(&one.name).is_some());
@@ -66,7 +65,7 @@ pub(crate) fn suite(whole: &report::Report, suite: &str, test: &str) -> Suite {
     let benchmark = whole.plugins.iter().find(|one| one.world == "benchmark");
     let known = [
         Some(test),
-        // The identifier in a suite of ClusterLoader2 is a label of the run.
+        // A test's identifier in a ClusterLoader2 suite is stored as a run label.
         whole.label("test"),
         config_name,
         benchmark.map(|one| one.name.as_str()),
@@ -89,7 +88,7 @@ pub(crate) fn suite(whole: &report::Report, suite: &str, test: &str) -> Suite {
     let measurements = whole.metrics.iter().filter(|one| one.name == "case");
     let measurements = measurements.map(|one| of_measurement(whole, one, test));
     let mut steps: Vec<(Option<u32>, Case)> = phases.chain(measurements).collect();
-    // Both kinds of steps in their order, then everything else.
+    // Sort phase steps and measurement steps by number, followed by everything else.
     steps.sort_by_key(|(number, _)| number.unwrap_or(u32::MAX));
     let thresholds = whole.thresholds.iter().map(|one| Case {
         name: format!("{test}: [threshold] {}", one.expression),
@@ -118,7 +117,7 @@ pub(crate) fn suite(whole: &report::Report, suite: &str, test: &str) -> Suite {
     }
 }
 
-/// Adds a number to each name that was there before: `run: lists`, `run: lists (2)`.
+/// Appends a number to duplicate names: `run: lists`, `run: lists (2)`.
 fn number_repeated(cases: &mut [Case]) {
     let mut taken = BTreeSet::new();
     let mut numbers = BTreeMap::new();
@@ -133,7 +132,7 @@ fn number_repeated(cases: &mut [Case]) {
     }
 }
 
-/// The name of ClusterLoader2's test config, if the run had one.
+/// Returns the name of the ClusterLoader2 test config, if the run had one.
 fn name_of_test_config(whole: &report::Report) -> Option<&str> {
     let mut distributions = whole.distributions.iter();
     let mut cases = whole.metrics.iter().filter(|one| one.name == "case");
@@ -142,7 +141,7 @@ fn name_of_test_config(whole: &report::Report) -> Option<&str> {
         .or_else(|| cases.find_map(|one| one.labels.get("test").map(String::as_str)))
 }
 
-/// The `[step: NN]` at the beginning of a name, if there is one.
+/// Returns the `[step: NN]` prefix of a name, if any.
 fn step(name: &str) -> Option<&str> {
     let (number, _) = name.strip_prefix("[step: ")?.split_once(']')?;
     is_number(number)
@@ -154,13 +153,13 @@ fn is_number(text: &str) -> bool {
     !text.is_empty() && text.bytes().all(|b| b.is_ascii_digit())
 }
 
-/// The number of a step, if the name has one.
+/// Returns the step number in a name, if any.
 fn number(name: &str) -> Option<u32> {
     let number = step(name)?.trim_start_matches("[step: ");
     number.trim_end_matches(']').parse().ok()
 }
 
-/// The case of a measurement, with the number of its step.
+/// Builds the test case for a measurement and returns it with its step number.
 fn of_measurement(
     whole: &report::Report,
     metric: &report::Metric,
@@ -177,7 +176,7 @@ fn of_measurement(
     (number(name), case)
 }
 
-/// The case of one phase, or of all phases of a step, with the number of the step.
+/// Builds the test case for a phase, or for all phases of a step, and returns it with the step number.
 fn of_phases(
     whole: &report::Report,
     phases: &[report::Phase],
@@ -189,7 +188,7 @@ fn of_phases(
         .filter_map(|phase| phase_failure(whole, phase));
     let mut failures: Vec<String> = failed.collect();
     if let Some(step) = step(name) {
-        // Phases that run side by side in a step have a number at the end of their names.
+        // Concurrent phases of a step have a numbered suffix.
         if let Some((of_step, number)) = name.rsplit_once(" [phase ")
             && number.strip_suffix(']').is_some_and(is_number)
         {
@@ -216,8 +215,8 @@ fn of_phases(
     Some((number(name), case))
 }
 
-/// True if the run's exit code is 0. Then no test case has failed, even if a benchmark passed in spite of a failed
-/// phase.
+/// Returns true if the run's exit code is 0. In that case no test case fails, even if a benchmark passed despite a
+/// failed phase.
 fn is_success(whole: &report::Report) -> bool {
     matches!(
         whole.answer.outcome(),
@@ -244,7 +243,7 @@ fn overall(whole: &report::Report, test: &str) -> Case {
             .chain(whole.thresholds.iter().filter_map(exceeded))
             .collect()
     };
-    // ClusterLoader2 adds the path of its configuration in brackets.
+    // ClusterLoader2 appends the path of its config in parentheses.
     let config = whole.environment.get("config");
     Case {
         name: match config {
@@ -257,7 +256,8 @@ fn overall(whole: &report::Report, test: &str) -> Case {
     }
 }
 
-/// A phase ended early. It is no failure if the run went on, because then the benchmark ended the phase.
+/// Returns a failure message if the phase ended early. An interrupted phase in a completed run is not a failure,
+/// because the benchmark stopped it.
 fn phase_failure(whole: &report::Report, phase: &report::Phase) -> Option<String> {
     let is_planned = phase.end_state() == Some(EndState::Interrupted) && whole.is_completed();
     (!phase.is_completed() && !is_planned)

@@ -1,25 +1,27 @@
-//! Exporter `junit`: the run as test cases, for what shows test results.
+//! Exporter `junit`: writes the run as JUnit XML, for tools that display test results.
 //!
-//! Input: the report. Output: one XML document, `junit.xml` in a directory. Cases are the run as a whole, each
-//! phase or step, and each threshold. A run of ClusterLoader2's measurements has ClusterLoader2's names.
+//! Input: the report. Output: one XML document, named `junit.xml` if the output is a directory. There is a test case
+//! for the whole run, for each phase or step, and for each threshold. Runs with ClusterLoader2 measurements use
+//! ClusterLoader2's names.
 
 mod cases;
 mod xml;
 
 use kperf_sdk::exporter::prelude::*;
 
-/// ClusterLoader2's name for its report, which we use in directories.
+/// File name used if the output is a directory. ClusterLoader2 uses the same name.
 const FILE: &str = "junit.xml";
 
-/// Writes JUnit XML: the run, its phases and its thresholds as test cases. In a directory the file is `junit.xml`.
+/// Writes JUnit XML with test cases for the run, its phases and its thresholds. If the output is a directory, the file
+/// is named `junit.xml`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {
-    /// Name of the suite, and class of its test cases. If empty, `kperf-host`, or `ClusterLoaderV2` for a run of
-    /// ClusterLoader2's measurements.
+    /// Name of the test suite and class name of its test cases. Defaults to `kperf-host`, or to `ClusterLoaderV2` for a
+    /// run with ClusterLoader2 measurements.
     suite: String,
-    /// Name of the test, which each test case begins with. If empty, the name from the measurements, else the
-    /// benchmark's, else `run`.
+    /// Test name that prefixes every test case name. Defaults to the test name from the measurements, then to the
+    /// benchmark name, then to `run`.
     test: String,
 }
 

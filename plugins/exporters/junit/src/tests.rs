@@ -1,4 +1,4 @@
-//! The plugin as the host sees it.
+//! Tests the plugin through its host-facing interface.
 
 use kperf_sdk::{report, report::labels, testing};
 use roxmltree::{Document, Node};
@@ -63,7 +63,7 @@ fn of_clusterloader2(label_pairs: report::Labels) -> report::Distribution {
     }
 }
 
-/// Runs the plugin as the host would and returns what it wrote.
+/// Runs the plugin as the host would and returns its output.
 fn written(sink_kind: &str, config: Value, whole: Report) -> String {
     testing::reset();
     let context = BeginContext {
@@ -191,14 +191,14 @@ fn a_run_of_clusterloader2_s_measurements_has_its_names() {
             phase("[step: 04] Scale [them] [phase 0]", "completed"),
             phase("[step: 04] Scale [them] [phase 1]", "failed"),
             phase("lists", "completed"),
-            // The benchmark ended this phase.
+            // The benchmark stopped this phase.
             phase("lists", "interrupted"),
             phase("[step: x] mine", "completed"),
         ],
         vec![threshold("pod_startup p99 <= 20s", Some(3.4), true)],
     );
     whole.answer = answer("failed", "a step failed");
-    // The phases of a step run side by side, 0.5 s apart here.
+    // The phases of a step run concurrently. These two start 0.5 s apart.
     whole.phases[1].start_unix_us = 7_000_000;
     whole.phases[2].start_unix_us = 7_500_000;
     whole.findings.push(report::Finding {

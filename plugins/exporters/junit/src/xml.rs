@@ -1,7 +1,7 @@
-//! JUnit's XML, laid out as ClusterLoader2's.
+//! Writes JUnit XML in ClusterLoader2's layout.
 //!
-//! Input: cases with texts from anywhere. Output: a well-formed XML 1.0 document: what XML reserves is escaped, line
-//! breaks in attributes survive the reader, and control characters, some of which XML 1.0 forbids, are replaced.
+//! Input: test cases with arbitrary text. Output: a well-formed XML 1.0 document. Reserved characters are escaped, line
+//! breaks in attributes survive parsing, and control characters are replaced because XML 1.0 forbids some of them.
 
 use std::fmt::{self, Write};
 
@@ -58,7 +58,7 @@ fn seconds(ns: u64) -> f64 {
     ns as f64 / 1e9
 }
 
-/// Text that may stand in an attribute and between tags.
+/// Displays text escaped for use in an attribute or as element content.
 struct Escaped<'a>(&'a str);
 
 impl fmt::Display for Escaped<'_> {

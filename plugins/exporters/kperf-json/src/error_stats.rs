@@ -1,11 +1,11 @@
-//! kperf's count of failures, in its two forms.
+//! Builds kperf's `errorStats` in either of its two formats.
 //!
-//! Input: failures by class (`http/429`, `connection/…`, `http2-protocol/…`, `unknown/…`). Output: the flat map of
-//! today, or the object of versions up to December 2024.
+//! Input: error counts by class (`http/429`, `connection/…`, `http2-protocol/…`, `unknown/…`). Output: the current flat
+//! map, or the classic object that kperf wrote until December 2024.
 //!
-//! The old object cannot be restored completely: it distinguished connection errors and stream errors of HTTP/2, and
-//! our classes do not. Here a GOAWAY and a lost connection are connection errors and a bare error code is a stream
-//! error.
+//! The classic object cannot be reproduced exactly: it distinguished HTTP/2 connection errors from stream errors, and
+//! our error classes do not. GOAWAY and a lost connection count as connection errors, and a bare error code counts as a
+//! stream error.
 
 use std::collections::BTreeMap;
 
@@ -14,18 +14,18 @@ use serde::{Deserialize, Serialize};
 
 use kperf_sdk::report;
 
-/// Which form to write.
+/// Format of `errorStats`.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Style {
-    /// A map from class to number of failures.
+    /// A map from error class to count.
     #[default]
     Map,
-    /// The object that older versions wrote.
+    /// The object that older kperf versions wrote.
     Classic,
 }
 
-/// `errorStats` in either form.
+/// `errorStats` in either format.
 #[derive(Debug, PartialEq, Serialize)]
 #[serde(untagged)]
 pub(crate) enum ErrorStats {
@@ -33,7 +33,7 @@ pub(crate) enum ErrorStats {
     Classic(Classic),
 }
 
-/// The object that older versions wrote. Its four outer keys are always there.
+/// The object that older kperf versions wrote. Its four top-level keys are always present.
 #[derive(Debug, Default, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Classic {
@@ -52,8 +52,8 @@ struct Http2Errors {
     stream_errors: BTreeMap<String, u64>,
 }
 
-/// The old form lists every unknown error by itself. List no more than this many of one kind: a million would say
-/// nothing more.
+/// Maximum length of `unknownErrors`. The classic format lists every occurrence, and more entries would add no
+/// information.
 const MAX_UNKNOWN_ERRORS: u64 = 1_000;
 
 impl ErrorStats {
@@ -80,8 +80,8 @@ pub(crate) fn error_stats(classes: &report::Counts, style: Style) -> ErrorStats 
     }
 }
 
-/// True for the four error types of kperf's format. Other classes, such as `content-type`, become the start of the message of
-/// an `unknown` error.
+/// Returns true for the four error types of kperf's format. Any other class, such as `content-type`, becomes the
+/// message prefix of an `unknown` error.
 pub(crate) fn is_kperf_class(class: &str) -> bool {
     matches!(class, "http" | "http2-protocol" | "connection" | "unknown")
 }

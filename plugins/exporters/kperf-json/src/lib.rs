@@ -1,7 +1,7 @@
-//! Exporter `kperf_json`: results as kperf writes them, for scripts and pipelines made for kperf.
+//! Exporter `kperf_json`: writes results in kperf's JSON format, for existing kperf scripts and pipelines.
 //!
-//! Input: the report. Output: kperf's JSON on a file or standard output: the envelope of `runner run`, or the
-//! single report of versions before 0.3.5. [`report`] says where our numbers differ on purpose.
+//! Input: the report. Output: kperf's JSON in a file or on standard output, either the envelope of `runner run` or the
+//! single report of versions before 0.3.5. [`report`] lists the intentional differences from kperf's values.
 
 mod error_stats;
 mod percentiles;
@@ -13,29 +13,30 @@ use kperf_sdk::{exporter::prelude::*, samples};
 use error_stats::Style;
 use serde::Serialize;
 
-/// Writes results in the JSON of kperf. Latencies are response times, from the moment a request was due, so that with a
-/// rate set they show a server that stood still; service times, from the actual send, are beside them under `serviceTimes`.
+/// Writes results in kperf's JSON format. Latencies are response times, measured from the scheduled send time, so they
+/// include server stalls if a rate is set. Service times, measured from the actual send time, are under `serviceTimes`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {
-    /// `envelope` writes `perSpecResults` and `aggregated` as `kperf runner run` does since 0.3.5; `flat` writes the
-    /// single report of earlier versions, `group` that of `kperf runnergroup result` and `runkperf bench`.
+    /// Output format. `envelope` writes `perSpecResults` and `aggregated`, as `kperf runner run` does since 0.3.5.
+    /// `flat` writes the single report of earlier versions. `group` writes the report of `kperf runnergroup result` and
+    /// `runkperf bench`.
     format: Format,
-    /// `map` writes failures as one map from class to count; `classic` writes the object with `responseCodes`,
-    /// `netErrors`, `http2Errors` and `unknownErrors` that kperf used until December 2024.
+    /// Format of the error counts. `map` writes a map from error class to count. `classic` writes the object with
+    /// `responseCodes`, `netErrors`, `http2Errors` and `unknownErrors` that kperf used until December 2024.
     error_stats: Style,
 }
 
 #[derive(Clone, Copy, Default, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 enum Format {
-    /// One report for each spec and one for all.
+    /// A report per spec and an aggregated report.
     #[default]
     Envelope,
-    /// One report.
+    /// A single report.
     Flat,
-    /// One report, with kperf's rules for merged ones: `total` counts what succeeded, and single latencies are not
-    /// written, only errors.
+    /// A single report that follows kperf's rules for runner groups: `total` counts successful requests, and individual
+    /// errors are listed but individual latencies are not.
     Group,
 }
 

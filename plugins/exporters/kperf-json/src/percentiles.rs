@@ -1,17 +1,18 @@
-//! kperf's percentiles: 0, 0.5, 0.9, 0.95, 0.99 and 1, nearest rank, in seconds.
+//! Computes kperf's percentiles (0, 0.5, 0.9, 0.95, 0.99 and 1) by nearest rank, in seconds.
 //!
-//! Input: raw latencies, or a histogram's quantiles. Output: pairs of percentile and seconds; none without a value.
-//! From raw data they are exact; from a histogram they carry its precision (three significant digits).
+//! Input: raw latencies, or a histogram's quantiles. Output: pairs of percentile and seconds, empty if there are no
+//! samples. Percentiles of raw data are exact. Percentiles of a histogram have its precision of three significant
+//! digits.
 
 use kperf_formats::go_json;
 use kperf_sdk::report;
 
-/// `[percentile, seconds]`, ascending.
+/// `[percentile, seconds]` pairs in ascending order.
 pub(crate) type Pairs = Vec<[f64; 2]>;
 
 const PERCENTILES: [f64; 6] = [0.0, 0.5, 0.9, 0.95, 0.99, 1.0];
 
-/// Latencies in nanoseconds, ascending.
+/// Latencies in nanoseconds, in ascending order.
 pub(crate) struct Latencies(Vec<u64>);
 
 impl Latencies {
@@ -28,7 +29,7 @@ impl Latencies {
         self.0.into_iter().map(go_json::seconds).collect()
     }
 
-    /// The index is `ceil(n × p)`, less one if it is above zero: kperf's rule, and no interpolation.
+    /// Uses kperf's rule, without interpolation: the index is `ceil(n × p)`, minus one if it is above zero.
     pub(crate) fn percentiles(&self) -> Pairs {
         let count = self.0.len() as f64;
         PERCENTILES
@@ -43,7 +44,7 @@ impl Latencies {
     }
 }
 
-/// The quantile itself if the histogram has it, else the next higher one.
+/// Reads the percentiles from a histogram, using the next higher quantile if the exact one is missing.
 pub(crate) fn of_histogram(histogram: &report::Histogram) -> Pairs {
     if histogram.count == 0 {
         return Vec::new();

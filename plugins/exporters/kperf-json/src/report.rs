@@ -1,14 +1,14 @@
-//! kperf's report and how it is made from ours.
+//! Converts a kperf-host report into kperf's report format.
 //!
-//! Input: the report. Output: `perSpecResults` and `aggregated` with kperf's field names, order, types and
-//! omissions. Latencies are *response times*, from the moment a request was due: with a rate set, they hold what a server
-//! that stood still made its clients wait. In a closed loop a request is due when its client is free, which is where kperf
-//! starts its clock too. *Service times*, from the actual send, stand beside them under `serviceTimes`.
+//! The output has `perSpecResults` and `aggregated`, with kperf's field names, order, types and omitted fields.
+//! Latencies are *response times*, measured from the scheduled send time: if a rate is set, they include the time that
+//! clients waited for a stalled server. In a closed loop, a request is scheduled when its client becomes free, which is
+//! also when kperf starts its timer. *Service times*, measured from the actual send time, are under `serviceTimes`.
 //!
-//! Where kperf's numbers are known to be wrong or missing, ours are right instead:
-//! * `total` is the configured total and, in a run by duration, the number of requests sent (kperf writes 0); of
-//!   merged runners it is what they really sent (kperf writes their successes);
-//! * bytes received by `watchList` (kperf writes 0) and the bodies of error answers are counted.
+//! Values that kperf is known to get wrong or omit are corrected:
+//! * `total` is the configured total. In a run limited by duration it is the number of requests sent (kperf writes 0).
+//!   For merged runners it is the number of requests actually sent (kperf writes the number of successes).
+//! * Received bytes include `watchList` (kperf writes 0) and the bodies of error responses.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -22,7 +22,7 @@ use crate::{
     percentiles::{Latencies, Pairs, of_histogram},
 };
 
-/// What `kperf runner run` prints since v0.3.5.
+/// The output of `kperf runner run` since v0.3.5.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Envelope {
@@ -30,7 +30,7 @@ pub(crate) struct Envelope {
     pub(crate) aggregated: Report,
 }
 
-/// What earlier versions printed. Both parts of the envelope have this form, too.
+/// The output of earlier versions. Both parts of the envelope also have this format.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Report {
@@ -43,12 +43,12 @@ pub(crate) struct Report {
     total_received_bytes: u64,
     #[serde(flatten)]
     response_times: Times,
-    /// This field is ours; kperf does not have it.
+    /// A kperf-host extension that kperf does not write.
     #[serde(skip_serializing_if = "Times::is_empty")]
     service_times: Times,
 }
 
-/// Latencies by one clock, under kperf's names.
+/// Response times or service times, under kperf's field names.
 #[derive(Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Times {
@@ -63,7 +63,7 @@ struct Times {
     percentile_latencies_by_url: BTreeMap<String, Pairs>,
 }
 
-/// The moment from which the time of a request counts.
+/// Selects response time (from the scheduled send) or service time (from the actual send).
 #[derive(Clone, Copy)]
 enum Clock {
     Response,
@@ -131,9 +131,9 @@ impl Times {
 struct ResponseError {
     method: String,
     url: String,
-    /// When the error was seen.
+    /// When the error occurred.
     timestamp: String,
-    /// Seconds.
+    /// Response time in seconds.
     duration: f64,
     #[serde(rename = "type")]
     class: String,
@@ -141,7 +141,7 @@ struct ResponseError {
     message: String,
 }
 
-/// One report for each phase and one for all of them.
+/// Builds a report per phase and an aggregated report.
 pub(crate) fn envelope(whole: &report::Report, style: Style) -> Envelope {
     let server = whole.server.trim_end_matches('/');
     Envelope {
@@ -154,7 +154,7 @@ pub(crate) fn envelope(whole: &report::Report, style: Style) -> Envelope {
     }
 }
 
-/// The single report of older versions: of the only phase, or of all of them.
+/// Builds the single report of older versions, from the only phase or from the aggregate of all phases.
 pub(crate) fn flat(whole: &report::Report, style: Style) -> Report {
     let server = whole.server.trim_end_matches('/');
     match whole.phases.as_slice() {
@@ -163,7 +163,7 @@ pub(crate) fn flat(whole: &report::Report, style: Style) -> Report {
     }
 }
 
-/// The single report of runner groups. Pipelines divide the number of failures by its total.
+/// Builds the single report of a runner group. Pipelines divide the number of failures by its `total`.
 pub(crate) fn group(whole: &report::Report, style: Style) -> Report {
     let mut report = flat(whole, style);
     report.total = whole.overall.succeeded;
@@ -219,7 +219,8 @@ fn received_bytes(series: &report::Series) -> u64 {
     unpacked.copied().unwrap_or(series.received_bytes)
 }
 
-/// The time that the slowest runner took, as kperf reports it for runner groups. Only merged reports have it.
+/// Returns the duration of the slowest runner, which kperf reports for runner groups. Only merged reports have this
+/// metric.
 fn longest_ns(metrics: &[report::Metric]) -> Option<u64> {
     let longest = metrics
         .iter()
@@ -228,8 +229,8 @@ fn longest_ns(metrics: &[report::Metric]) -> Option<u64> {
     u64::try_from(longest.as_nanos()).ok()
 }
 
-/// The configured total; without one, the number of requests sent. In merged reports always the number sent, because
-/// some runners may have ended early.
+/// Returns the configured total, or the number of requests sent if there is none. Merged reports always use the number
+/// sent, because some runners may have stopped early.
 fn total(phase: &report::Phase) -> u64 {
     if phase.setting("runners").is_some() {
         return phase.overall.sent;
@@ -243,8 +244,8 @@ fn total(phase: &report::Phase) -> u64 {
     }
 }
 
-/// Sorted times in nanoseconds by key, only if every phase has its raw data. Percentiles of a part of the requests
-/// would be wrong, and nobody would notice.
+/// Returns sorted latencies by key, or `None` unless every phase has raw data. Percentiles of a subset of the requests
+/// would be silently wrong.
 fn raw_latencies(
     clock: Clock,
     phases: &[report::Phase],
@@ -258,7 +259,7 @@ fn raw_latencies(
         let raw = phase.raw.as_ref()?;
         let succeeded = raw.failure.iter().filter(|failure| **failure == 0).count();
         if (succeeded as u64) < phase.overall.succeeded {
-            // The raw data have only the failures.
+            // The raw data contains only the failures.
             return None;
         }
         let keys: Vec<String> = phase
@@ -322,13 +323,13 @@ fn errors(phase: &report::Phase, server: &str) -> Vec<ResponseError> {
         .collect()
 }
 
-/// The moment an exchange ended, in UTC. kperf writes its local zone; both are RFC 3339 with nanoseconds.
+/// Formats the end time of a request in UTC. kperf uses its local time zone. Both use RFC 3339 with nanoseconds.
 fn rfc3339_nano(intended_unix_us: u64, response_ns: u64) -> String {
     rfc3339::text(u128::from(intended_unix_us) * 1_000 + u128::from(response_ns))
 }
 
-/// `LIST /api/v1/pods?limit=1` becomes `LIST https://10.0.0.1:443/api/v1/pods?limit=1`. A name of another shape,
-/// which a third-party generator may use, stays as it is.
+/// Turns `LIST /api/v1/pods?limit=1` into `LIST https://10.0.0.1:443/api/v1/pods?limit=1`. A name in another format,
+/// which a third-party generator may use, is returned unchanged.
 fn key(name: &str, server: &str) -> String {
     match split(name) {
         Some((method, path)) => format!("{method} {server}{path}"),

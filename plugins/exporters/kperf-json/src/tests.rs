@@ -1,4 +1,4 @@
-//! Whole files against kperf's layout.
+//! Tests complete output files against kperf's format.
 
 use kperf_sdk::{report, report::labels, testing};
 
@@ -21,7 +21,7 @@ fn series(name: &str, succeeded: u64, failed: u64) -> report::Series {
     report::Series {
         name: name.to_owned(),
         response_time: histogram(succeeded, 2),
-        // These times may appear only under `serviceTimes`.
+        // Service times must appear only under `serviceTimes`.
         service_time: histogram(succeeded, 1),
         sent: succeeded + failed,
         succeeded,
@@ -133,7 +133,7 @@ fn the_envelope_is_kperf_s_byte_for_byte() {
             phase(&[("duration_ns", "5")]),
         ]),
     );
-    // All service times are one millisecond, all response times two.
+    // Service times are 1 ms and response times are 2 ms.
     let times = |ms: u64, indent: &str| {
         let percentiles = |indent: &str| {
             [
@@ -172,7 +172,7 @@ fn the_envelope_is_kperf_s_byte_for_byte() {
     let expected = format!(
         "{{\n  \"perSpecResults\": [\n    {},\n    {}\n  ],\n  \"aggregated\": {}\n}}\n",
         report(4000, "50.036448722s", "    ", 1),
-        // A run that ends by duration has the number of requests sent, where kperf writes 0.
+        // A run limited by duration reports the number of requests sent, where kperf writes 0.
         report(4, "50.036448722s", "    ", 1),
         report(4004, "1m40.072897444s", "  ", 2),
     );

@@ -3,7 +3,7 @@
 use kperf_sdk::report::{Document, Finding, Report, Severity};
 use serde_json::Value;
 
-/// Name of the documents that list the alerts of the job in their label `job`.
+/// Name of the documents that list a job's alerts. Their `job` label names the job.
 pub(crate) const DOCUMENT: &str = "alerts";
 
 pub(crate) struct Alert<'a> {

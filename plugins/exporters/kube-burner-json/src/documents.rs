@@ -1,14 +1,15 @@
-//! The documents that kube-burner indexes, from a report of the benchmark `kube_burner`.
+//! Builds the documents that kube-burner indexes from the report of a `kube_burner` benchmark run.
 //!
-//! | document | from | file |
+//! | document | source | file |
 //! | --- | --- | --- |
-//! | `jobSummary` | metrics `job_elapsed`, `job_start` and `job_problems`, with the label `job`; `step_start` and `step_elapsed` of steps | `jobSummary.json` |
-//! | `podLatencyQuantilesMeasurement` and its like | distributions with the labels `job` and `condition` | `<document>-<job>.json` |
-//! | those of metrics profiles, by the name of the metric | other metrics with the label `job`: the mean over the job | `<metric>.json` |
-//! | `alert` | documents `alerts` with the label `job`; findings in reports of earlier releases | `alert.json` |
-//! | `podLatencyMeasurement` and its like, one for each object | documents of that name with the label `job`, which `reportObjects` puts into the report | `<document>-<job>.json` |
+//! | `jobSummary` | metrics `job_elapsed`, `job_start` and `job_problems` with the label `job`; `step_start` and `step_elapsed` for steps | `jobSummary.json` |
+//! | `podLatencyQuantilesMeasurement` and similar | distributions with the labels `job` and `condition` | `<document>-<job>.json` |
+//! | metrics profile documents, named after the metric | other metrics with the label `job`, averaged over the job | `<metric>.json` |
+//! | `alert` | `alerts` documents with the label `job`; findings in reports of earlier releases | `alert.json` |
+//! | `podLatencyMeasurement` and similar, one per object | documents of the same name with the label `job`, which `reportObjects` adds to the report | `<document>-<job>.json` |
 //!
-//! Latencies are whole milliseconds there, but for those of services. Here each has its nanoseconds beside it: `P99` and `P99Ns`.
+//! kube-burner writes latencies in whole milliseconds, except for services. This exporter also writes each latency in
+//! nanoseconds: `P99` and `P99Ns`.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +19,7 @@ use serde_json::{Value, json};
 
 use crate::alerts;
 
-/// Distributions of the benchmark, with kube-burner's names for their documents.
+/// Maps the benchmark's distribution names to kube-burner's document names.
 const LATENCIES: [(&str, &str); 11] = [
     ("pod_latency", "podLatencyQuantilesMeasurement"),
     ("vmi_latency", "vmiLatencyQuantilesMeasurement"),
@@ -33,16 +34,16 @@ const LATENCIES: [(&str, &str); 11] = [
     ("vs_latency", "volumeSnapshotLatencyQuantilesMeasurement"),
 ];
 
-/// kube-burner writes latencies of services in nanoseconds, all others in milliseconds.
+/// kube-burner writes service latencies in nanoseconds and all other latencies in milliseconds.
 const OF_SERVICES: &str = "svc_latency";
 
-/// The document with a job's configuration, which is a part of `jobSummary`.
+/// Name of the document with a job's configuration, which is embedded in `jobSummary`.
 const CONFIG: &str = "jobConfig";
 
-/// Field with the id of a step of `incrementalLoad`.
+/// Field that holds the ID of an `incrementalLoad` step.
 const STEP: &str = "incrementalLoadUUID";
 
-/// Metrics of the benchmark itself, which no profile of the user names.
+/// Metrics produced by the benchmark itself, as opposed to a user's metrics profile.
 const OWN: [&str; 13] = [
     "objects_without_times",
     "job_start",
@@ -59,10 +60,10 @@ const OWN: [&str; 13] = [
     "watch_reconnects",
 ];
 
-/// What kube-burner asks the cluster before the run, by the name of the fact in the report.
+/// Cluster metadata that kube-burner queries before the run, by key in the report's environment.
 const OF_CLUSTER: [&str; 2] = ["k8sVersion", "totalNodes"];
 
-/// Milestones of pods, with their names in the document of a pod.
+/// Maps pod milestones to field names in a pod's document.
 const OF_PODS: [(&str, &str); 6] = [
     ("PodScheduled", "schedulingLatency"),
     ("PodReadyToStartContainers", "readyToStartContainersLatency"),
@@ -72,7 +73,7 @@ const OF_PODS: [(&str, &str); 6] = [
     ("ContainersStarted", "containersStartedLatency"),
 ];
 
-/// The documents of each file, by its name without the ending.
+/// Documents by file name, without the extension.
 pub(crate) type Files = BTreeMap<String, Vec<Value>>;
 
 pub(crate) fn of(whole: &report::Report) -> Files {
@@ -128,7 +129,7 @@ pub(crate) fn of(whole: &report::Report) -> Files {
             file.or_default().extend(of_objects);
         }
     }
-    // Reports of the first release have no documents: make them from the tables of objects.
+    // Reports of the first release have no documents, so build them from the object tables.
     let tables = whole.objects.iter().filter(|_| whole.documents.is_empty());
     for table in tables {
         if let Some(job) = table.name.strip_prefix("podLatency of ") {
@@ -172,7 +173,7 @@ fn leave_out_skipped(files: &mut Files) {
     });
 }
 
-/// The document of one pod; `None` if its creation was never seen.
+/// Builds the document for a pod. Returns `None` if its creation was not observed.
 fn pod(
     whole: &report::Report,
     job: &str,
@@ -194,7 +195,7 @@ fn pod(
         "podName": table.names.get(row),
     });
     for (milestone, name) in OF_PODS {
-        // A milestone that was seen together with the creation has no time.
+        // A milestone observed in the same event as the creation has no measurable latency.
         if let Some(reached_ns) = received_ns(milestone).filter(|ns| *ns != created_ns) {
             put(&mut document, name, reached_ns.saturating_sub(created_ns));
         }
@@ -202,19 +203,19 @@ fn pod(
     Some(document)
 }
 
-/// Adds a time in whole milliseconds, and again in nanoseconds.
+/// Inserts a latency in whole milliseconds and in nanoseconds.
 fn put(document: &mut Value, name: &str, ns: u64) {
     document[name] = ((ns + 500_000) / 1_000_000).into();
     document[format!("{name}Ns")] = ns.into();
 }
 
-/// A moment of the run in Go's format.
+/// Formats an offset from the start of the run as a timestamp in Go's format.
 fn at(whole: &report::Report, after_ns: u64) -> String {
     let unix_us = whole.start_unix_us.saturating_add(after_ns / 1000);
     rfc3339::text(u128::from(unix_us) * 1_000)
 }
 
-/// When a job ended, in nanoseconds from the start of the run.
+/// Returns the end of a job, in nanoseconds since the start of the run.
 fn end_of_job(whole: &report::Report, job: &str) -> Option<u64> {
     let of_job = |name: &str| {
         let mut metrics = whole.metrics.iter().filter(|known| known.name == name);
@@ -226,7 +227,7 @@ fn end_of_job(whole: &report::Report, job: &str) -> Option<u64> {
 
 fn metric(whole: &report::Report, one: &report::Metric, end_ns: u64) -> Value {
     let labels = one.labels.iter().filter(|(key, _)| *key != "job");
-    // In the report, `job` is kube-burner's job, so Prometheus' label has another name.
+    // In the report, `job` is the kube-burner job, so the Prometheus `job` label is stored as `series_job`.
     let labels = labels.map(|(key, value)| (if key == "series_job" { "job" } else { key }, value));
     json!({
         "metricName": one.name,
@@ -286,7 +287,8 @@ fn job_summary(whole: &report::Report, elapsed: &report::Metric) -> Value {
     summary
 }
 
-/// A job that grows in steps has a document for each step, one for the time before the first, and one for that after the last.
+/// Splits the summary of an incremental job into a document per step, plus documents for the periods before the first
+/// step and after the last.
 fn with_steps(whole: &report::Report, elapsed: &report::Metric, summary: Value) -> Vec<Value> {
     let of_job = |name: &'static str| {
         let metrics = whole.metrics.iter().filter(move |one| one.name == name);
@@ -320,13 +322,13 @@ fn with_steps(whole: &report::Report, elapsed: &report::Metric, summary: Value) 
     parts
 }
 
-/// The id of a step, if these are labels of one.
+/// Returns the step ID, if the labels identify a step.
 fn step_id(whole: &report::Report, labels: &report::Labels) -> Option<String> {
     let (job, iterations) = (labels.get("job")?, labels.get("iterations")?);
     Some(format!("{}-{job}-{iterations}", whole.run_id))
 }
 
-/// The configuration of a job; `None` in reports of the first release.
+/// Returns the configuration of a job, or `None` for reports of the first release.
 fn config(whole: &report::Report, job: &str) -> Option<Value> {
     let mut documents = whole.documents.iter();
     let is_own = |one: &&report::Document| {

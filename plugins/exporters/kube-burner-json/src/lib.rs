@@ -1,7 +1,7 @@
-//! Exporter `kube_burner_json`: what kube-burner's dashboards and scripts read.
+//! Exporter `kube_burner_json`: writes the documents that kube-burner's dashboards and scripts read.
 //!
-//! Input: the report of a run of the benchmark `kube_burner`. Output: kube-burner's documents, in a directory as its
-//! local indexer writes them, or sent to an index of OpenSearch or Elasticsearch. See [`documents`].
+//! Input: the report of a `kube_burner` benchmark run. Output: kube-burner's documents, either in a directory as its
+//! local indexer writes them, or in an OpenSearch or Elasticsearch index. See [`documents`].
 
 mod alerts;
 mod documents;
@@ -12,8 +12,8 @@ use kperf_formats::packed;
 use kperf_sdk::exporter::prelude::*;
 use serde_json::Value;
 
-/// Writes kube-burner's documents: to a directory (`kube-burner-json=collected-metrics/`) one file for each kind and job,
-/// or to an index of OpenSearch or Elasticsearch (`kube-burner-json=https://HOST:9200/INDEX`).
+/// Writes kube-burner's documents to a directory (`kube-burner-json=collected-metrics/`), with one file per document
+/// type and job, or to an OpenSearch or Elasticsearch index (`kube-burner-json=https://HOST:9200/INDEX`).
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {}
@@ -66,15 +66,16 @@ impl Exporter for KubeBurnerJson {
     }
 }
 
-/// The host keeps 64 KiB of an answer, in which each document has a status.
+/// Maximum number of documents in a bulk request. The response has a status per document, and the host keeps only 64
+/// KiB of it.
 const MOST_DOCUMENTS: usize = 1_000;
-/// kube-burner's own requests end at this size; hosted indexes refuse those of 10 MB.
+/// Maximum size of a bulk request, the same as kube-burner's. Hosted indexes reject requests of 10 MB.
 const MOST_BYTES: usize = 5_000_000;
-/// Before documents are sent again that the index had no room for.
+/// Delay before each attempt. Only documents that the index rejected with HTTP 429 are retried.
 const PAUSES_MS: [u64; 6] = [0, 250, 500, 1_000, 2_000, 4_000];
 
 impl KubeBurnerJson {
-    /// Sends all documents. Their ids are derived from the run's id, so that sending them again adds no duplicates.
+    /// Indexes all documents. Document IDs are derived from the run ID, so a retry creates no duplicates.
     fn index<'d>(
         &self,
         run_id: &str,
@@ -121,7 +122,7 @@ impl KubeBurnerJson {
         Err(Failure::new("refused", message).hint("status", "429"))
     }
 
-    /// Sends some documents, and returns the status of each.
+    /// Sends one bulk request and returns the status of each document.
     fn send(&self, documents: &[String]) -> Result<Vec<u64>, Failure> {
         let path = "/_bulk?filter_path=errors,items.*.status";
         let receipt = self.post(path, documents.concat())?;
@@ -149,7 +150,7 @@ impl KubeBurnerJson {
     }
 }
 
-/// How many of the documents one request takes: at least one.
+/// Returns how many of the documents fit into one bulk request, and at least one.
 fn length_of_piece(documents: &[String]) -> usize {
     let mut bytes = 0;
     let fit = documents.iter().take(MOST_DOCUMENTS).take_while(|one| {
@@ -166,7 +167,7 @@ fn failure(what: &str, receipt: &sink::Receipt) -> Failure {
     Failure::new("refused", message).hint("status", receipt.status.to_string())
 }
 
-/// Names of jobs may have any characters.
+/// Replaces characters that are unsafe in a file name, because job names may contain any character.
 fn file_name(name: &str) -> String {
     let keep = |c: char| c.is_alphanumeric() || matches!(c, '-' | '_' | '.');
     name.chars()

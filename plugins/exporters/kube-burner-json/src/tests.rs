@@ -1,4 +1,4 @@
-//! Documents as kube-burner's readers find them.
+//! Tests the documents as consumers of kube-burner's output read them.
 
 use kperf_sdk::{
     report,
@@ -290,7 +290,7 @@ fn an_index_gets_documents_that_can_be_sent_again() {
     assert!(body.ends_with('\n'));
 }
 
-/// Numbers of the documents in each request.
+/// Returns the sequence numbers of the documents in each request.
 fn numbers_of_requests() -> Vec<Vec<usize>> {
     let numbers = |body: Vec<u8>| {
         let body = String::from_utf8(body).unwrap();

@@ -1,7 +1,7 @@
-//! ClusterLoader2's file names: `<SummaryName>_<test>_<RFC 3339 time>.json`.
+//! Builds ClusterLoader2's file names: `<SummaryName>_<test>_<RFC 3339 time>.json`.
 //!
-//! Input: names from plugins and users. Output: names that are one step of a path, at most 255 bytes, and different
-//! from each other. The time is at the end, as ClusterLoader2 makes summaries when a test is over.
+//! Input: names from plugins and users. Output: unique names that are a single path component of at most 255 bytes. The
+//! timestamp is the end of the run, because ClusterLoader2 creates its summaries after a test.
 
 use std::collections::BTreeSet;
 
@@ -10,16 +10,16 @@ use kperf_sdk::report;
 
 use crate::summaries::Named;
 
-/// Longest file name that common file systems take.
+/// Maximum file name length on common file systems.
 const MAX_NAME_BYTES: usize = 255;
 
-/// The end of the run to the second; the end of the year 9999 if RFC 3339 cannot express it.
+/// Formats the end time of the run to the second, clamped to the end of the year 9999 (the limit of RFC 3339).
 pub(crate) fn end_of_run(whole: &report::Report) -> String {
     let unix_s = whole.start_unix_us.saturating_add(whole.length_ns / 1_000) / 1_000_000;
     rfc3339::to_the_second(unix_s.into())
 }
 
-/// Unique file names for all summaries, in the same order.
+/// Returns a unique file name for each summary, in the same order.
 pub(crate) fn of(all: &[Named], at: &str) -> Vec<String> {
     let mut taken = BTreeSet::new();
     all.iter()
@@ -36,8 +36,8 @@ pub(crate) fn of(all: &[Named], at: &str) -> Vec<String> {
         .collect()
 }
 
-/// Replaces path separators, control characters, and beginnings that would hide a file or make it look like a flag, by
-/// `_`.
+/// Replaces path separators and control characters with `_`, as well as a first character that would hide the file or
+/// make it look like a flag.
 fn one_step(name: &str) -> String {
     name.char_indices()
         .map(|at| match at {
@@ -48,7 +48,7 @@ fn one_step(name: &str) -> String {
         .collect()
 }
 
-/// Joins stem and ending. If the name is too long, only the stem is shortened.
+/// Joins the stem and the suffix, truncating the stem if the name is too long.
 fn joined(stem: &str, ending: &str) -> String {
     let room = MAX_NAME_BYTES.saturating_sub(ending.len());
     let end = stem.floor_char_boundary(room);

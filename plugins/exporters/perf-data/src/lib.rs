@@ -1,7 +1,7 @@
-//! Exporter `perf_data`: results as ClusterLoader2 writes its summaries, for perfdash and what else reads them.
+//! Exporter `perf_data`: writes results as ClusterLoader2 summaries, for perfdash and other consumers.
 //!
-//! Input: the report; its documents, and its distributions, or its series of requests when it has none. Output: one JSON
-//! document for each summary, in a directory under ClusterLoader2's file names, or a single one in a file or on standard
+//! Input: the report's documents and distributions, or its request series if it has no distributions. Output: one JSON
+//! document per summary in a directory, with ClusterLoader2's file names, or a single summary in a file or on standard
 //! output.
 
 mod file_name;
@@ -13,14 +13,13 @@ use kperf_sdk::exporter::prelude::*;
 
 use summaries::{Data, Named};
 
-/// Writes ClusterLoader2's perf-data JSON: percentiles 50, 90 and 99 in milliseconds. To a directory
-/// (`perf-data=results/`) one file for each summary, `<summary>_<test>_<time>.json`; to a file or standard output a
-/// single summary.
+/// Writes ClusterLoader2's perf-data JSON with p50, p90 and p99 in milliseconds. A directory (`perf-data=results/`)
+/// gets one file per summary, named `<summary>_<test>_<time>.json`. A file or standard output gets a single summary.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {
-    /// Write this summary only, for example `StatelessPodStartupLatency_PodStartupLatency`. Needed for a file or
-    /// standard output when the run has several summaries.
+    /// Write only this summary, for example `StatelessPodStartupLatency_PodStartupLatency`. Required for a file or
+    /// standard output if the run has several summaries.
     summary: Option<String>,
 }
 

@@ -1,4 +1,4 @@
-//! ClusterLoader2's perf-data, with the keys in its order.
+//! ClusterLoader2's perf-data format, with the same key order.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ pub(crate) struct PerfData {
 }
 
 impl PerfData {
-    /// Uses the format version of latencies.
+    /// Uses the format version that ClusterLoader2 writes for latencies.
     pub(crate) fn new(data_items: Vec<DataItem>) -> Self {
         Self {
             version: "1.0",
@@ -31,7 +31,7 @@ pub(crate) struct DataItem {
     labels: BTreeMap<String, String>,
 }
 
-/// In milliseconds; all 0 if there were no values.
+/// Percentiles in milliseconds. All are 0 if there are no samples.
 #[derive(Serialize)]
 #[serde(rename_all = "PascalCase")]
 struct Percentiles {
@@ -41,7 +41,7 @@ struct Percentiles {
 }
 
 impl DataItem {
-    /// An item for a distribution, with its name as the label `Metric`.
+    /// Builds the item for a distribution, with its name in the `Metric` label.
     pub(crate) fn new(
         metric: &str,
         labels: BTreeMap<String, String>,

@@ -1,9 +1,9 @@
-//! Which summaries a report has.
+//! Groups the contents of a report into named summaries.
 //!
-//! Input: the report. Output: summaries with their names. A distribution with the label `measurement` comes from the
-//! ClusterLoader2 measurement with that identifier, and goes into a summary with ClusterLoader2's name:
-//! `<method>_<identifier>`, where `method` is a label too, unless it is PodStartupLatency. Documents are summaries that the
-//! benchmark wrote. Everything else goes into one summary named after the benchmark.
+//! A distribution with the label `measurement` comes from the ClusterLoader2 measurement with that identifier. It goes
+//! into a summary with ClusterLoader2's name, `<method>_<identifier>`, where `method` is also a label and defaults to
+//! PodStartupLatency. Documents are summaries that the benchmark wrote itself. Everything else goes into one summary
+//! named after the benchmark.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +16,7 @@ use crate::perf_data::{DataItem, PerfData};
 
 pub(crate) enum Data {
     Latencies(PerfData),
-    /// A document that the benchmark wrote; it is not changed.
+    /// A document from the benchmark, written unchanged.
     Written(String),
     Packed(String),
 }
@@ -29,8 +29,8 @@ pub(crate) struct Named {
     pub(crate) data: Data,
 }
 
-/// Order of the items in a summary. ClusterLoader2 has a random one; this one is taken from the runs that were
-/// compared.
+/// Order of the items in a summary. ClusterLoader2's order is random; this order is taken from the runs used for
+/// comparison.
 const ITEM_ORDER: [&str; 5] = [
     "run_to_watch",
     "schedule_to_watch",
@@ -39,7 +39,7 @@ const ITEM_ORDER: [&str; 5] = [
     "schedule_to_run",
 ];
 
-/// The summaries of a report, ClusterLoader2's first, in the order they were measured.
+/// Returns the summaries of a report, starting with ClusterLoader2's in measurement order.
 pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
     let (measurements, others): (Vec<_>, Vec<_>) = whole
         .distributions
@@ -49,7 +49,7 @@ pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
     for group in by_measurement(measurements) {
         named.extend(measurement(whole, group)?);
     }
-    // Configurations of jobs, profiles and alerts belong to kube-burner's files, and are no summaries.
+    // Job configurations, profiles and alerts belong to kube-burner's output and are not summaries.
     let summaries = whole
         .documents
         .iter()
@@ -80,7 +80,7 @@ pub(crate) fn of(whole: &report::Report) -> Result<Vec<Named>, Failure> {
     Ok(named)
 }
 
-/// Groups distributions by measurement, set of pods, test, and definition of the milestones.
+/// Groups distributions by measurement, pod set, test and milestone definition.
 fn by_measurement(all: Vec<&report::Distribution>) -> Vec<Vec<&report::Distribution>> {
     let key = |one: &report::Distribution| {
         ["method", "measurement", "set", "test", "definition"]
@@ -114,7 +114,7 @@ fn measurement(
         first.label("method").unwrap_or("PodStartupLatency"),
         first.label("measurement").unwrap_or_default()
     );
-    // The sort is stable: items without a fixed place stay behind the others, in their own order.
+    // The sort is stable, so items that are not in `ITEM_ORDER` come last in their original order.
     group.sort_by_key(|one| {
         let place = ITEM_ORDER.iter().position(|known| *known == one.name);
         place.unwrap_or(ITEM_ORDER.len())
@@ -130,7 +130,7 @@ fn measurement(
     }))
 }
 
-/// Leaves out distributions without values, for which ClusterLoader2 would write a latency of 0.
+/// Omits distributions without samples, for which ClusterLoader2 would write a latency of 0.
 fn distribution_items(all: &[&report::Distribution]) -> Result<Vec<DataItem>, Failure> {
     all.iter()
         .filter(|one| one.times.count > 0)
@@ -138,7 +138,7 @@ fn distribution_items(all: &[&report::Distribution]) -> Result<Vec<DataItem>, Fa
         .collect()
 }
 
-/// Uses response times, which are what one should report of a load.
+/// Uses response times, the appropriate latency to report for a load test.
 fn series_items(all: &[report::Series]) -> Result<Vec<DataItem>, Failure> {
     all.iter()
         .filter(|one| one.response_time.count > 0)
@@ -151,7 +151,7 @@ fn benchmark_name(whole: &report::Report) -> String {
     benchmark.map_or_else(|| "GenericLatency".to_owned(), |one| one.name.clone())
 }
 
-/// Name of the test from the distributions or the run; the run's id if there is none.
+/// Returns the test name from the distributions or the run's labels, falling back to the run ID.
 fn test_name(whole: &report::Report, group: &[&report::Distribution]) -> String {
     let of_group = group.iter().find_map(|one| one.label("test"));
     of_group

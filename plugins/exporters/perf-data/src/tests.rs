@@ -1,10 +1,10 @@
-//! The plugin as the host sees it.
+//! Tests the plugin through its host-facing interface.
 
 use kperf_sdk::{report, report::labels, testing};
 
 use super::*;
 
-/// A histogram with exact quantiles, like those of distributions: nearest rank over all values.
+/// Builds a histogram with exact nearest-rank quantiles, as distributions have.
 fn times(values_ns: &[u64]) -> report::Histogram {
     let mut sorted = values_ns.to_vec();
     sorted.sort_unstable();
@@ -71,12 +71,12 @@ fn summary(distributions: Vec<report::Distribution>) -> Report {
     }
 }
 
-/// ClusterLoader2's distributions for ten pods: all pods, stateless ones, and stateful ones, of which there are none.
+/// Builds ClusterLoader2's distributions for ten stateless pods, in the sets all, stateless and stateful (empty).
 fn pod_startup() -> Vec<report::Distribution> {
     let ms = |values: &[f64]| -> Vec<u64> { values.iter().map(|ms| (ms * 1e6) as u64).collect() };
     let whole = ms(&[1713.206, 3216.244, 3236.155]);
     let ten = |three: &[u64]| -> Vec<u64> {
-        // Five times the first value, four times the second, once the third: these are the percentiles 50, 90 and 99.
+        // Repeating the values five times, four times and once makes them p50, p90 and p99.
         let mut ten = vec![three[0]; 5];
         ten.extend([three[1]; 4]);
         ten.push(three[2]);
@@ -183,7 +183,7 @@ const STATELESS: &str = r#"{
 }
 "#;
 
-/// The text of a stored run of ClusterLoader2, to the byte.
+/// Compares the output with a recorded ClusterLoader2 run.
 #[test]
 fn a_summary_is_clusterloader2_s_to_the_byte() {
     begin("directory", json!({}))
@@ -314,8 +314,7 @@ fn a_url_is_refused_before_the_run() {
     assert_eq!(begin("http", json!({})).err().unwrap().code, "wrong-kind");
 }
 
-/// Some summaries are documents that the benchmark wrote itself, others are latencies of measurements besides
-/// PodStartupLatency.
+/// Covers documents that the benchmark wrote itself and latencies of measurements other than PodStartupLatency.
 #[test]
 fn every_measurement_has_the_name_that_clusterloader2_gives_it() {
     let of_jobs = labels([

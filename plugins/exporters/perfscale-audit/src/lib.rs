@@ -1,15 +1,15 @@
 //! Exporter `perfscale_audit`: writes the results file of KubeVirt's perfscale-audit.
 //!
-//! Input: the report of `audit` or of a run, with an input file of perfscale-audit as `--queries`. Output:
-//! perfscale-audit's `perf-audit-results.json`, which has all values and whether they met their expectations, in a file
-//! or on standard output.
+//! Input: the report of `audit` or of a run that used a perfscale-audit input file as `--queries`. Output:
+//! perfscale-audit's `perf-audit-results.json`, with all values and their threshold results, in a file or on standard
+//! output.
 
 mod values;
 
 use kperf_formats::go_json;
 use kperf_sdk::exporter::prelude::*;
 
-/// Writes the results file of perfscale-audit. Its input file is an argument of `--queries`.
+/// Writes the results file of KubeVirt's perfscale-audit. Pass the perfscale-audit input file to `--queries`.
 #[derive(Default, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 struct Config {}

@@ -1,4 +1,4 @@
-//! Values under perfscale-audit's names.
+//! Converts metrics and thresholds to perfscale-audit's names and format.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ struct Value {
 #[serde(rename_all = "camelCase")]
 struct Expectation {
     threshold_value: f64,
-    /// If set, the limit is on the ratio of the value to this metric.
+    /// If set, the threshold applies to the ratio of the value to this metric.
     #[serde(skip_serializing_if = "Option::is_none")]
     threshold_metric: Option<String>,
     /// The measured ratio.
@@ -58,20 +58,21 @@ pub(crate) fn of(whole: &Report) -> Results {
     Results { values }
 }
 
-/// One query can return several series, which get names such as `PATCH-pods-count` and `Running-phase-count`.
+/// Builds the name of a value. A query can return several series, which get names such as `PATCH-pods-count` and
+/// `Running-phase-count`.
 fn name(metric: &Metric) -> String {
     let labels = ["verb", "resource", "phase"].into_iter();
     let labels = labels.filter_map(|label| metric.label(label));
     labels.chain([&*metric.name]).collect::<Vec<_>>().join("-")
 }
 
-/// Name and result of an expectation, which is written `"NAME" <= LIMIT` or `"NAME/OTHER" <= RATIO`.
+/// Returns the value name and the result of a threshold of the form `"NAME" <= LIMIT` or `"NAME/OTHER" <= RATIO`.
 fn expectation(
     limit: &Threshold,
     values: &BTreeMap<String, Value>,
 ) -> Option<(String, Expectation)> {
     let subject = limit.expression.strip_prefix('"')?.split_once('"')?.0;
-    // Names of resources may have slashes, too.
+    // Resource names may also contain slashes.
     let ratio = subject.match_indices('/').find_map(|(at, _)| {
         let (one, other) = (&subject[..at], &subject[at + 1..]);
         let of = values.get(other).filter(|_| values.contains_key(one))?;

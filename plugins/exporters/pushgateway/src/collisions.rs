@@ -1,7 +1,7 @@
-//! Grouping keys that collide with labels of the samples.
+//! Detects grouping labels that collide with sample labels.
 //!
-//! The gateway sets each grouping label on every sample, and overwrites the sample's own value. A collision that is certain
-//! before the run is rejected. Other collisions depend on the results, so the sample's label is renamed instead.
+//! The Pushgateway sets each grouping label on every sample, overwriting the sample's own value. A collision that is
+//! known before the run is rejected. Other collisions depend on the results, so the sample label is renamed instead.
 
 use kperf_sdk::exporter::prelude::*;
 
@@ -10,10 +10,10 @@ use crate::{
     exposition::sanitised,
 };
 
-/// Labels of every run that sends a request.
+/// Labels present in every run that sends a request.
 const ALWAYS_PRESENT: [&str; 5] = ["series", "phase", "result", "verdict", "severity"];
 
-/// Rejects a grouping key that is certain to overwrite a label with another value.
+/// Rejects a grouping label that is certain to overwrite a sample label with a different value.
 pub(crate) fn check(config: &Config, context: &BeginContext) -> Result<(), Failure> {
     let latency_label = match config.latency {
         Shape::Histogram => "le",

@@ -1,4 +1,4 @@
-//! The plugin's configuration, and rules that its schema cannot express.
+//! The plugin's configuration, and validation that its schema cannot express.
 
 use std::collections::BTreeMap;
 
@@ -6,40 +6,40 @@ use kperf_sdk::Failure;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Pushes results to a Prometheus Pushgateway as text exposition 0.0.4 (`pushgateway=http://host:9091`). To a file or
-/// standard output it writes the same text, for example for the textfile collector of node_exporter.
+/// Pushes results to a Prometheus Pushgateway in text exposition format 0.0.4 (`pushgateway=http://host:9091`). Can
+/// also write the same text to a file or standard output, for example for the textfile collector of node_exporter.
 #[derive(Clone, Debug, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub(crate) struct Config {
-    /// First label of the grouping key. A push replaces the earlier one with the same key.
+    /// The `job` label of the grouping key. A push replaces the previous push with the same grouping key.
     #[schemars(length(min = 1))]
     pub(crate) job: String,
-    /// More labels of the grouping key, by name. Choose labels that stay the same from run to run, because the gateway
-    /// keeps a group until it is deleted. Reports of network benchmarks get the label `benchmark`, unless it is set
+    /// Additional labels of the grouping key. Choose values that stay the same across runs, because the Pushgateway
+    /// keeps a group until it is deleted. Network benchmark reports also get a `benchmark` label, unless it is set
     /// here.
     #[schemars(extend("propertyNames" = { "pattern": "^(_?[a-zA-Z][a-zA-Z0-9_]*|_)$" }))]
     pub(crate) grouping: BTreeMap<String, String>,
-    /// PUT replaces the whole group, POST only the metrics of the same names in it.
+    /// HTTP method of the push. PUT replaces the whole group. POST replaces only the metrics with the same names.
     pub(crate) method: Method,
-    /// How latencies are written: as histograms with `buckets`, which can be aggregated over series and runs, or as
-    /// summaries with quantiles, which are more precise and cannot.
+    /// Metric type for latencies. Histograms use `buckets` and can be aggregated across series and runs. Summaries have
+    /// more precise quantiles but cannot be aggregated.
     pub(crate) latency: Shape,
     /// Upper bounds of the histogram buckets in seconds, strictly ascending.
     #[schemars(length(min = 1, max = 200))]
     #[schemars(extend("items" = { "type": "number", "exclusiveMinimum": 0 }))]
     pub(crate) buckets: Vec<f64>,
-    /// Also push the totals so far at every interval of the run. Only for destinations that are a URL.
+    /// Also push the running totals after every interval of the run. Applies only if the output is a URL.
     pub(crate) per_interval: bool,
 }
 
-/// How a push changes the metrics that the gateway already has.
-// Serialize, so that the schema can show the default.
+/// How a push updates the metrics already in the Pushgateway.
+// Derives `Serialize` so that the schema can show the default.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "UPPERCASE")]
 pub(crate) enum Method {
     /// Replaces the whole group.
     Put,
-    /// Replaces only metrics of the same names.
+    /// Replaces only the metrics with the same names.
     Post,
 }
 
@@ -52,14 +52,14 @@ impl Method {
     }
 }
 
-/// How a distribution is written.
-// Serialize, so that the schema can show the default.
+/// Prometheus metric type for latency distributions.
+// Derives `Serialize` so that the schema can show the default.
 #[derive(Clone, Copy, Debug, Deserialize, Serialize, PartialEq, Eq, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Shape {
-    /// Counts by bucket.
+    /// A histogram with bucket counts.
     Histogram,
-    /// Quantiles.
+    /// A summary with quantiles.
     Summary,
 }
 
@@ -80,7 +80,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Checks what the schema cannot express.
+    /// Checks the rules that the schema cannot express.
     pub(crate) fn validate(&self) -> Result<(), Failure> {
         if self.job.is_empty() {
             return Err(Failure::invalid_config(

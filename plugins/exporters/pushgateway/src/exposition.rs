@@ -1,8 +1,8 @@
-//! Prometheus text exposition, format 0.0.4.
+//! Writes the Prometheus text exposition format, version 0.0.4.
 //!
-//! Input: samples by family. Output: text in which every family stands together under one HELP and one TYPE, no
-//! sample appears twice, nothing has a timestamp, and every line ends with a line feed. A counter or distribution
-//! given twice for the same labels is added up, a gauge keeps the last value: a gateway refuses duplicates.
+//! The samples of a metric family are grouped under one HELP and one TYPE line. Samples are unique and have no
+//! timestamps, and every line ends with a line feed. The Pushgateway rejects duplicates, so counters and distributions
+//! with the same labels are summed, and a gauge keeps its last value.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -16,7 +16,7 @@ pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8"
 #[derive(Debug, Default)]
 pub(crate) struct Exposition {
     families: BTreeMap<String, Family>,
-    /// Labels that the gateway sets on every sample.
+    /// Names of the labels that the Pushgateway sets on every sample.
     pub(crate) grouping: BTreeSet<String>,
 }
 
@@ -34,7 +34,8 @@ enum Samples {
     Summary(BTreeMap<Labels, Latency>),
 }
 
-/// Label pairs of one sample. Names are sanitised, empty values dropped (an empty label is an absent one).
+/// Label pairs of a sample. Names are sanitised. Empty values are dropped, because Prometheus treats an empty label as
+/// absent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Labels(Vec<(String, String)>);
 
@@ -48,7 +49,7 @@ impl Labels {
         label.map(|(_, value)| value.as_str())
     }
 
-    /// Adds one of our own labels.
+    /// Adds a label defined by this exporter.
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
         if !value.is_empty() {
             self.0.push((name.to_owned(), value.to_owned()));
@@ -56,7 +57,7 @@ impl Labels {
         self
     }
 
-    /// Adds a foreign label that keeps its name. If the name is taken, the label gets the prefix `label_`.
+    /// Adds a label from the report under its own name, or with the prefix `label_` if that name is taken.
     pub(crate) fn with_known(self, name: &str, value: &str) -> Self {
         if self.0.iter().any(|(existing, _)| existing == name) {
             self.with_foreign(name, value)
@@ -65,8 +66,8 @@ impl Labels {
         }
     }
 
-    /// Adds a foreign label with the prefix `label_`, so that it cannot collide with our labels or those of Prometheus.
-    /// If names become equal by sanitising, a number tells them apart.
+    /// Adds a label from the report with the prefix `label_`, so that it cannot collide with the labels of this
+    /// exporter or of Prometheus. Names that are equal after sanitising get a numeric suffix.
     pub(crate) fn with_foreign(mut self, name: &str, value: &str) -> Self {
         let plain = format!("label_{}", sanitised(name));
         let mut unique = plain.clone();
@@ -93,7 +94,7 @@ impl Exposition {
         }
     }
 
-    /// Sets a gauge. `name` must not end in a suffix of another type.
+    /// Sets a gauge. `name` must not end in a suffix reserved for another metric type.
     pub(crate) fn gauge(&mut self, name: &str, help: &str, labels: Labels, value: f64) {
         if let Samples::Gauge(samples) = self.family(name, help, || Samples::Gauge(BTreeMap::new()))
         {
@@ -128,8 +129,8 @@ impl Exposition {
         &mut family.samples
     }
 
-    /// Renames the labels whose values the gateway would overwrite with those of `grouping`. The prefix is `exported_`, as
-    /// in Prometheus. Returns the new names by the old ones.
+    /// Renames the labels whose values the Pushgateway would overwrite with the values in `grouping`. The prefix is
+    /// `exported_`, as in Prometheus. Returns a map from old to new names.
     pub(crate) fn rename_colliding_labels(
         &mut self,
         grouping: &BTreeMap<String, String>,
@@ -169,7 +170,8 @@ impl Exposition {
     }
 }
 
-/// Renames a label of a family, unless no sample has it or all have the grouping value. Returns true if it was renamed.
+/// Renames a label in a family, unless no sample has the label or all samples have the grouping value. Returns true if
+/// the label was renamed.
 fn rename_label<T>(
     samples: &mut BTreeMap<Labels, T>,
     (name, value): (&str, &str),
@@ -269,7 +271,7 @@ fn escaped(value: &str) -> String {
         .replace('\n', "\\n")
 }
 
-/// A Go float: decimal point, `NaN`, `+Inf`, `-Inf`.
+/// Formats a float in Go's syntax: decimal notation, `NaN`, `+Inf` or `-Inf`.
 fn number(value: f64) -> String {
     if value == f64::INFINITY {
         "+Inf".to_owned()
@@ -280,7 +282,7 @@ fn number(value: f64) -> String {
     }
 }
 
-/// Letters, digits and `_` only; anything else becomes `_`.
+/// Replaces everything except ASCII letters and digits with `_`.
 pub(crate) fn sanitised(name: &str) -> String {
     name.chars()
         .map(|c| if c.is_ascii_alphanumeric() { c } else { '_' })

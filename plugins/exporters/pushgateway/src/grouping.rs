@@ -1,13 +1,13 @@
-//! The grouping key as the path of a push.
+//! Encodes the grouping key as the URL path of a push.
 //!
-//! Input: job and labels. Output: `/metrics/job/<job>/<label>/<value>…`, in which every value is one path segment:
-//! percent-encoded, or in the gateway's base64 form where percent-encoding is not enough.
+//! The path is `/metrics/job/<job>/<label>/<value>…`. Every value is one path segment, which is percent-encoded or,
+//! where that is not enough, in the Pushgateway's base64 form.
 
 use std::{collections::BTreeMap, fmt::Write};
 
 use base64::{Engine, engine::general_purpose::URL_SAFE_NO_PAD};
 
-/// The path of the group below the gateway's URL.
+/// Returns the path of the group, relative to the Pushgateway's URL.
 pub(crate) fn path(job: &str, labels: &BTreeMap<String, String>) -> String {
     let mut path = "/metrics".to_owned();
     push_pair(&mut path, "job", job);
@@ -17,7 +17,7 @@ pub(crate) fn path(job: &str, labels: &BTreeMap<String, String>) -> String {
     path
 }
 
-/// The labels, with the given one added unless the user has set it.
+/// Returns `labels` with the given label added, unless the user has already set it.
 pub(crate) fn with_default(
     labels: &BTreeMap<String, String>,
     name: &str,
@@ -36,7 +36,7 @@ fn push_pair(path: &mut String, name: &str, value: &str) {
     if needs_base64(value) {
         path.push_str("@base64/");
         match value {
-            // An empty path segment would get lost.
+            // An empty path segment would be dropped.
             "" => path.push('='),
             _ => path.push_str(&URL_SAFE_NO_PAD.encode(value)),
         }
@@ -53,8 +53,8 @@ fn push_pair(path: &mut String, name: &str, value: &str) {
     }
 }
 
-/// The gateway decodes `%2F` before it splits the path, an empty segment is lost, and `.` and `..` are cleaned
-/// away by anything that handles URLs.
+/// The Pushgateway decodes `%2F` before it splits the path, empty segments are dropped, and URL normalisation removes
+/// `.` and `..`.
 fn needs_base64(value: &str) -> bool {
     value.contains('/') || matches!(value, "" | "." | "..")
 }

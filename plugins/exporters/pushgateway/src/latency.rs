@@ -1,8 +1,8 @@
-//! A latency distribution as Prometheus wants it.
+//! Converts a report histogram into a Prometheus latency distribution.
 //!
-//! Input: the report's histogram, whose counts are in HdrHistogram's V2 encoding. Output: counts by bucket,
-//! sum, count and quantiles in seconds. A value is counted in the first bucket whose bound is not below it, within
-//! the histogram's precision (three significant digits), which can move a value that lies next to a bound.
+//! Input: the report's histogram, with counts in HdrHistogram's V2 encoding. Output: bucket counts, sum, count and
+//! quantiles, in seconds. A value is counted in the first bucket whose bound is at least the value. The histogram has a
+//! precision of three significant digits, so a value close to a bound can fall into the adjacent bucket.
 
 use std::{collections::BTreeMap, io::Cursor};
 
@@ -12,10 +12,11 @@ use kperf_sdk::Failure;
 
 use kperf_sdk::report;
 
-/// One distribution. The `default` one has no buckets, and takes over those of the first latency that is added.
+/// A latency distribution. The default value has no buckets and adopts the buckets of the first distribution added to
+/// it.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Latency {
-    /// For each bucket, its upper bound in seconds and the number of values in it.
+    /// Upper bound in seconds and sample count of each bucket.
     buckets: Vec<(f64, u64)>,
     count: u64,
     sum_seconds: f64,
@@ -23,8 +24,8 @@ pub(crate) struct Latency {
 }
 
 impl Latency {
-    /// Reads a histogram. `bounds` are in seconds, ascending. Without bounds, only sums and quantiles are taken, and
-    /// nothing is decoded.
+    /// Converts a histogram. `bounds` are in seconds, in ascending order. If `bounds` is empty, only the count, sum and
+    /// quantiles are read, and the histogram is not decoded.
     pub(crate) fn read(histogram: &report::Histogram, bounds: &[f64]) -> Result<Self, Failure> {
         let mut latency = if bounds.is_empty() || histogram.count == 0 {
             Self {
@@ -63,7 +64,7 @@ impl Latency {
         Ok(latency)
     }
 
-    /// Values in nanoseconds with how often each was seen.
+    /// Builds a distribution from pairs of a value in nanoseconds and its number of occurrences.
     pub(crate) fn from_values(bounds: &[f64], values: &[(u64, u64)]) -> Self {
         let mut buckets: Vec<(f64, u64)> = bounds.iter().map(|bound| (*bound, 0)).collect();
         let (mut count, mut sum_seconds) = (0, 0.0);
@@ -84,8 +85,8 @@ impl Latency {
         }
     }
 
-    /// Adds the counts of another latency. Quantiles cannot be added: those of `newer` replace the old ones, if it has
-    /// any.
+    /// Adds the counts of another distribution. Quantiles cannot be summed, so the quantiles of `newer` replace the
+    /// current ones if it has any samples.
     pub(crate) fn add(&mut self, newer: &Self) {
         if self.buckets.is_empty() {
             self.buckets.clone_from(&newer.buckets);
@@ -106,7 +107,7 @@ impl Latency {
         }
     }
 
-    /// Buckets as Prometheus counts them, each including those below, ending with `+Inf`.
+    /// Returns the cumulative buckets that Prometheus expects, ending with `+Inf`.
     pub(crate) fn cumulative(&self) -> impl Iterator<Item = (f64, u64)> {
         let below = self.buckets.iter().scan(0_u64, |sum, (bound, count)| {
             *sum = sum.saturating_add(*count);

@@ -1,10 +1,12 @@
-//! Exporter `pushgateway`: results as Prometheus metrics, pushed to a Pushgateway.
+//! Exporter `pushgateway`: pushes results as Prometheus metrics to a Pushgateway.
 //!
-//! Input: the report and, with `perInterval`, intervals during the run. Output: one push of text exposition 0.0.4
-//! to the group named by `job` and `grouping` (and, for network benchmarks, by the benchmark), or the same text in a file. The host delivers, with its deadline and
-//! retries; both PUT and POST of one body are idempotent at a Pushgateway, so both may be sent again.
+//! Input: the report and, with `perInterval`, the intervals during the run. Output: a push in text exposition format
+//! 0.0.4, or the same text in a file. The group is identified by `job`, `grouping` and, for network benchmarks, the
+//! benchmark name. The host sends the request with its own deadline and retries. Repeating a PUT or POST with the same
+//! body is idempotent on a Pushgateway, so both may be retried.
 //!
-//! A failed push during the run is a warning (the next one brings more), the last one is a failure of the exporter.
+//! A failed push during the run is only a warning, because the next push supersedes it. A failed final push fails the
+//! exporter.
 
 mod collisions;
 mod config;
@@ -63,7 +65,7 @@ impl Exporter for Pushgateway {
         }
         let mut exposition = metrics::in_progress(&self.run_id, &self.so_far, &self.config);
         exposition.rename_colliding_labels(&self.config.grouping);
-        // Do not retry: after a retry there would be newer results to push.
+        // Do not retry: newer results would be available by then.
         if let Err(failure) = self.push(&exposition, false) {
             kperf_sdk::warn!("the results so far were not pushed: {}", failure.message);
         }
@@ -94,7 +96,7 @@ impl Exporter for Pushgateway {
 }
 
 impl Pushgateway {
-    /// Bounds of the buckets in seconds; empty for summaries, which need no decoding.
+    /// Returns the bucket bounds in seconds. Empty for summaries, which need no histogram decoding.
     fn bounds(&self) -> Vec<f64> {
         match self.config.latency {
             Shape::Histogram => self.config.buckets.clone(),

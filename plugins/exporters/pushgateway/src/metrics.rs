@@ -1,11 +1,12 @@
-//! The metrics that are pushed, and their names.
+//! Defines the exported metrics and their names.
 //!
-//! Input: totals and, at the end, the report. Output: families under the prefix `kperf_`, in base units.
+//! Input: the totals and, at the end of the run, the report. Output: metric families with the prefix `kperf_`, in base
+//! units.
 //!
-//! No two families share a name, whatever names plugins choose: counters end in `_total`, names that are not known in
-//! advance get the prefix `kperf_phase_` or `kperf_run_` and lose the suffixes that Prometheus reserves, and foreign
-//! labels get the prefix `label_`. Histograms and summaries have different names, because a gateway refuses a name that
-//! any group, however old, has with another type.
+//! Family names are unique regardless of the names that plugins choose. Counters end in `_total`. Names that are not
+//! known in advance get the prefix `kperf_phase_` or `kperf_run_` and never end in a suffix that Prometheus reserves.
+//! Labels from the report get the prefix `label_`. Histograms and summaries have different names, because the
+//! Pushgateway rejects a name that any group, however old, uses with another type.
 
 use kperf_sdk::Failure;
 use kperf_sdk::report::{LoadGeneratorStatus, Severity};
@@ -38,7 +39,7 @@ pub(crate) fn finished(
     let shape = config.latency;
     let mut exposition = Exposition::default();
     exposition.grouping = config.grouping.keys().cloned().collect();
-    // A user may give all benchmarks of a group another name.
+    // A user may override the `benchmark` label for all benchmarks of a group.
     exposition.grouping.remove("benchmark");
     run_state(&mut exposition, false);
     run(&mut exposition, whole);
@@ -52,7 +53,8 @@ pub(crate) fn finished(
     Ok(exposition)
 }
 
-/// How long something took, over many objects. All are in one family, with their names as a label, like series.
+/// Adds a latency distribution over objects. Like series, all distributions share one family and have their name as a
+/// label.
 fn object_times(
     exposition: &mut Exposition,
     one: &report::Distribution,
@@ -197,7 +199,7 @@ fn phases(exposition: &mut Exposition, totals: &Totals, shape: Shape) {
     }
 }
 
-/// One family for each counter: `kperf_phase_late_total`, `kperf_phase_dropped_total`, …
+/// Adds a family per counter: `kperf_phase_late_total`, `kperf_phase_dropped_total`, …
 fn phase_counters(exposition: &mut Exposition, labels: &Labels, phase: &PhaseTotals) {
     for (counter, value) in &phase.counters {
         let name = format!(
@@ -286,7 +288,8 @@ fn distribution(
     }
 }
 
-/// Labels of network tools that keep their names, because dashboards for such tools ask for them.
+/// Labels of network benchmarks that are exported without a prefix, because dashboards for such tools query them by
+/// name.
 const NETWORK_LABELS: [&str; 13] = [
     "benchmark",
     "client_worker",
@@ -303,8 +306,8 @@ const NETWORK_LABELS: [&str; 13] = [
     "class",
 ];
 
-/// Name of the network benchmark that a report is about, if any. As part of the grouping key, it keeps benchmarks of one
-/// job from replacing each other at the gateway.
+/// Returns the name of the report's network benchmark, if any. As part of the grouping key, the name prevents
+/// benchmarks of the same job from replacing each other in the Pushgateway.
 pub(crate) fn network_benchmark(whole: &report::Report) -> Option<&str> {
     whole
         .metrics
@@ -314,8 +317,8 @@ pub(crate) fn network_benchmark(whole: &report::Report) -> Option<&str> {
         .map(String::as_str)
 }
 
-/// Labels of our own. One that is in the user's grouping key, too, gets the prefix `label_`: the gateway would replace
-/// its value.
+/// Builds labels defined by this exporter. A label that is also in the user's grouping key gets the prefix `label_`,
+/// because the Pushgateway would overwrite its value.
 fn own(exposition: &Exposition, labels: &[(&str, &str)]) -> Labels {
     labels.iter().fold(Labels::new(), |labels, (name, value)| {
         if exposition.grouping.contains(*name) {
@@ -332,7 +335,7 @@ fn with_foreign(labels: Labels, from: &report::Labels) -> Labels {
     })
 }
 
-/// Adds a metric whose name is not known in advance, as a gauge with its unit.
+/// Adds a metric whose name is not known in advance, as a gauge with its unit in the name.
 fn measured(exposition: &mut Exposition, prefix: &str, labels: Labels, metric: &report::Metric) {
     let of_network = metric.name.strip_prefix("network_");
     let labels = metric.labels.iter().fold(labels, |labels, (name, value)| {
@@ -353,7 +356,7 @@ fn measured(exposition: &mut Exposition, prefix: &str, labels: Labels, metric: &
             &metric.unit
         }
     );
-    // Metrics of network tools are known by names that include the unit.
+    // The established names of network metrics already include the unit.
     let name = match of_network {
         Some(name) => gauge_name("kperf_network", name, ""),
         None => gauge_name(prefix, &metric.name, &metric.unit),
@@ -372,7 +375,7 @@ fn gauge_name(prefix: &str, name: &str, unit: &str) -> String {
         full.push('_');
         full.push_str(&unit);
     }
-    // Prometheus reserves these endings for other types.
+    // Prometheus reserves these suffixes for other metric types.
     if ["_total", "_sum", "_count", "_bucket", "_info"]
         .iter()
         .any(|suffix| full.ends_with(suffix))

@@ -1,4 +1,4 @@
-//! Whole pushes: their text, their delivery, and what a real Pushgateway makes of them.
+//! Tests complete pushes: their body, their delivery, and whether a real Pushgateway accepts them.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::latency::tests::reported;
 fn series(name: &str, values_ns: &[u64]) -> report::Series {
     report::Series {
         name: name.to_owned(),
-        // These labels would collide with ours or with Prometheus' own if they kept their names.
+        // Without a prefix, these labels would collide with the labels of the exporter or of Prometheus.
         labels: labels([
             ("le", "x"),
             ("phase", "y"),
@@ -106,7 +106,7 @@ fn summary() -> Report {
             sha256: "ab".repeat(32),
             world: "generator".to_owned(),
         }],
-        // Two phases have the same name: a gateway refuses duplicate samples.
+        // Two phases have the same name, and the Pushgateway rejects duplicate samples.
         phases: vec![phase("spec-0"), phase("spec-1"), phase("spec-0")],
         overall: series("", &[]),
         metrics: vec![metric("cpu_per_request", "seconds", 2e-5)],
@@ -146,7 +146,7 @@ fn begun(sink_kind: &str, config: &Value) -> Pushgateway {
     .unwrap()
 }
 
-/// The one delivery of a finished run.
+/// Exports a finished run and returns its only delivery.
 fn delivered(config: &Value) -> Delivery {
     testing::reset();
     begun("http", config).finish(summary()).unwrap();
@@ -166,7 +166,7 @@ fn has(text: &str, line: &str) {
     );
 }
 
-/// Checks what `promtool check metrics` checks, the rules of the format, and that no sample is there twice.
+/// Checks the same rules as `promtool check metrics`, the syntax of the format, and that samples are unique.
 fn check_format(text: &str) {
     let (mut families, mut samples) = (BTreeSet::new(), BTreeSet::new());
     let mut family = (String::new(), String::new());
@@ -361,7 +361,7 @@ fn a_refusal_is_a_failure_with_the_gateway_s_words() {
     testing::answer(307, b"");
     let failure = begun("http", &json!({})).finish(summary()).unwrap_err();
     assert!(failure.message.contains("307"), "{}", failure.message);
-    // Older gateways answer 202.
+    // Older Pushgateway versions respond with 202.
     testing::answer(202, b"");
     begun("http", &json!({})).finish(summary()).unwrap();
 }
@@ -449,7 +449,7 @@ fn a_histogram_that_cannot_be_read_is_a_failure() {
     );
 }
 
-/// Status and body of the gateway's answer.
+/// Sends a delivery to the Pushgateway and returns the response status and body.
 fn push(gateway: &RealGateway, delivery: &Delivery) -> (u16, String) {
     let headers: Vec<(&str, &str)> = delivery
         .headers
@@ -466,7 +466,7 @@ fn a_real_pushgateway_takes_every_form() {
     let Some(gateway) = RealGateway::start().unwrap() else {
         return;
     };
-    // One gateway gets all pushes, one after another: it would refuse a name whose type has changed.
+    // Send all pushes to the same Pushgateway, which would reject a metric whose type has changed.
     for config in [
         json!({}),
         json!({ "latency": "summary" }),
@@ -515,7 +515,7 @@ fn no_grouping_key_can_replace_a_label_of_a_sample() {
     let plain = text(&json!({}));
     let mut names = BTreeSet::new();
     for line in plain.lines().filter(|line| !line.starts_with('#')) {
-        // No value of this report has `="` in it.
+        // No label value in this report contains `="`.
         for (at, _) in line.match_indices("=\"") {
             let name = line[..at].rsplit(['{', ',']).next().unwrap();
             names.insert(name.to_owned());

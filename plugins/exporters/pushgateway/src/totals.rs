@@ -1,8 +1,8 @@
-//! What is known of a run at the moment of a push.
+//! Accumulates the totals of a run up to the time of a push.
 //!
-//! Input: intervals, one after another, or a whole phase. Output: totals by phase and series, the same shape
-//! for both, so that a push during the run and the last one differ only in what is known. Bounded by the number of
-//! series, not by the length of the run.
+//! Input: successive intervals, or complete phases. Output: totals by phase and series. Both inputs give the same
+//! structure, so an intermediate push differs from the final push only in the data available. Memory use depends on the
+//! number of series, not on the duration of the run.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ pub(crate) struct PhaseTotals {
     pub(crate) series: BTreeMap<String, SeriesTotals>,
     /// Counters such as `late` and `dropped`.
     pub(crate) counters: report::Counts,
-    /// Metrics, which are known only at the end.
+    /// Metrics, which are available only at the end of the run.
     pub(crate) metrics: Vec<report::Metric>,
 }
 
@@ -34,10 +34,10 @@ pub(crate) struct SeriesTotals {
     pub(crate) service_time: Latency,
 }
 
-/// By phase, in the order of their names.
+/// Totals by phase name.
 pub(crate) type Totals = BTreeMap<String, PhaseTotals>;
 
-/// Adds an interval to what its phase has so far.
+/// Adds an interval to the running totals of its phase.
 pub(crate) fn add_interval(
     totals: &mut Totals,
     interval: &report::Interval,
@@ -49,7 +49,7 @@ pub(crate) fn add_interval(
     add_series(phase, &interval.series, bounds)
 }
 
-/// The totals of a run that is over.
+/// Computes the totals of a finished run.
 pub(crate) fn of_phases(phases: &[report::Phase], bounds: &[f64]) -> Result<Totals, Failure> {
     let mut totals = Totals::new();
     for one in phases {

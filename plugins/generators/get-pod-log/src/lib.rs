@@ -3,7 +3,7 @@
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{base_query, join_path, template};
 
-/// Which log to read.
+/// Selects the pod log to read.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -17,13 +17,13 @@ struct Config {
     /// Name of the pod.
     #[schemars(length(min = 1))]
     name: String,
-    /// Container. May be empty if the pod has only one.
+    /// Container name. May be empty if the pod has only one container.
     #[serde(default)]
     container: String,
-    /// Number of lines from the end of the log. If absent, the whole log.
+    /// Number of lines to read from the end of the log. If omitted, the whole log is read.
     #[serde(default)]
     tail_lines: Option<i64>,
-    /// Maximum size of the answer, in bytes. If absent, there is no limit.
+    /// Maximum size of the response, in bytes. If omitted, there is no limit.
     #[serde(default)]
     limit_bytes: Option<i64>,
 }

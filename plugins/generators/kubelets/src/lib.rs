@@ -1,13 +1,14 @@
-//! Sends what the kubelets of many nodes ask of an API server, so that one machine is as much load as thousands of nodes.
+//! Simulates the API traffic of many kubelets, so that one host generates the load of thousands of nodes.
 //!
-//! Each kubelet registers its node, begins its watches, and then renews its lease every ten seconds and reports its status every
-//! five minutes, as in Kubernetes 1.36 (`pkg/kubelet/kubelet.go`, `pkg/kubelet/kubelet_node_status.go` and
-//! `k8s.io/component-helpers/apimachinery/lease`). No pods run on these nodes. Watches of CSIDrivers and RuntimeClasses, which
-//! hardly change, are left out.
+//! Each kubelet registers its node, starts its watches, and then renews its lease every ten seconds and reports its
+//! status every five minutes, as in Kubernetes 1.36 (`pkg/kubelet/kubelet.go`, `pkg/kubelet/kubelet_node_status.go` and
+//! `k8s.io/component-helpers/apimachinery/lease`). No pods run on these nodes. The watches on CSIDrivers and
+//! RuntimeClasses, which rarely change, are omitted.
 //!
-//! The next request of a kubelet is planned when the last one is answered, because a lease cannot be replaced without its
-//! version. All watches begin in rounds, one of each node at a time, so that those of a node share a connection if there are as
-//! many connections as nodes: the host's n-th client uses connection n modulo their number.
+//! A kubelet's next request is scheduled when the previous response arrives, because updating a lease requires its
+//! current resource version. Watches start in rounds, with one watch per node in each round. A node's watches therefore
+//! share a connection if there are as many connections as nodes: the host's n-th client uses connection n modulo the
+//! number of connections.
 
 mod objects;
 mod step;
@@ -23,7 +24,7 @@ use kperf_sdk::{generator::prelude::*, random::digest};
 use objects::Objects;
 use step::{Action, Step};
 
-/// Which nodes there are.
+/// The nodes to simulate.
 #[derive(Deserialize, JsonSchema)]
 #[serde(
     crate = "kperf_sdk::serde",
@@ -32,21 +33,21 @@ use step::{Action, Step};
 )]
 #[schemars(extend("x-shares-schedule" = true))]
 struct Config {
-    /// Number of nodes. Each needs five clients, and one more for each of its `objects`. With as many `conns` as nodes, each
-    /// node has a connection of its own.
+    /// Number of nodes. Each node needs five clients, plus one for each of its `objects`. If `conns` equals the number
+    /// of nodes, each node has its own connection.
     #[schemars(range(min = 1, max = 100_000))]
     nodes: u32,
-    /// How long it takes until all kubelets have started, in seconds.
+    /// Time over which all kubelets start, in seconds.
     #[serde(default = "default_start_seconds")]
     #[schemars(range(min = 1, max = 3600))]
     start_seconds: u32,
-    /// How many ConfigMaps and Secrets the pods of each node use: the node watches each of them. API servers refuse these
-    /// watches to nodes without such pods, so leave it at 0 with `impersonate`.
+    /// Number of ConfigMaps and Secrets that the pods of each node use; the node watches each of them. API servers deny
+    /// these watches to nodes that have no such pods, so leave this at 0 when using `impersonate`.
     #[serde(default)]
     #[schemars(range(max = 100))]
     objects: u32,
-    /// Send the requests of each node in its own name, with the rights and the priority that nodes have. Needs
-    /// `--grant impersonate:users`, and the right to impersonate them.
+    /// Impersonate each node, so that its requests have the permissions and APF priority of a node. Requires
+    /// `--grant impersonate:users` and RBAC permission to impersonate the nodes.
     #[serde(default)]
     impersonate: bool,
 }
@@ -56,20 +57,21 @@ fn default_start_seconds() -> u32 {
 }
 
 const SECOND_NS: u64 = 1_000_000_000;
-/// A quarter of the 40 seconds that a lease lasts.
+/// A quarter of the 40-second lease duration.
 const LEASE_NS: u64 = 10 * SECOND_NS;
 const STATUS_NS: u64 = 300 * SECOND_NS;
-/// Longest pause of a kubelet after a failure.
+/// A kubelet's maximum backoff after a failure.
 const RETRY_NS: u64 = 7 * SECOND_NS;
-/// How far ahead of the last answer requests are given to the host: further than the next renewal of a lease, because without a
-/// request there is no answer, and plugins have no clock. Repeats of failed requests come after those already given.
+/// How far beyond the latest response requests are handed to the host. This must reach past the next lease renewal:
+/// plugins have no clock, so time only advances with responses. Retries are sent after the requests that were already
+/// handed over.
 const AHEAD_NS: u64 = 11 * SECOND_NS;
-/// The host's longest time for a watch; it ends watches with the load.
+/// The maximum watch duration that the host allows. The host closes watches when the load ends.
 const HOLD: Duration = Duration::from_secs(24 * 3600);
-/// The host takes no more templates.
+/// The host's limit on the number of templates.
 const MOST_TEMPLATES: usize = 10_000;
 
-/// Templates of the requests of a node, or of all nodes.
+/// The request templates of one node, or those shared by all nodes.
 struct NodeTemplates {
     post: TemplateId,
     put: TemplateId,
@@ -78,7 +80,7 @@ struct NodeTemplates {
 }
 
 struct Node {
-    /// Number of the node among those of all shards.
+    /// Index of the node across all shards.
     number: u32,
     uid: String,
     /// `resourceVersion` of the node's lease.
@@ -93,12 +95,12 @@ struct Kubelets {
     start_ns: u64,
     random: Random,
     planned: BinaryHeap<Reverse<Step>>,
-    /// Times and requests that the host has not taken yet.
+    /// Send times and requests that the host has not fetched yet.
     times_ns: VecDeque<u64>,
     requests: VecDeque<Step>,
-    /// Time of the last request that was given to the host.
+    /// Scheduled time of the last request handed to the host.
     last_ns: u64,
-    /// Time of the last known answer.
+    /// Time of the latest known response.
     now_ns: u64,
 }
 
@@ -112,7 +114,7 @@ impl NodeTemplates {
                 None => template,
             })
         };
-        // Values are captured from JSON, whatever format the load asks for.
+        // Captures need JSON responses, whatever content type the load profile requests.
         let write = |series: &str, method: &str, content_type: &str| {
             Template::new(series, method, "")
                 .header("accept", "application/json")
@@ -133,7 +135,7 @@ impl NodeTemplates {
     }
 }
 
-/// Spreads the registrations of all nodes, and then their watches round by round, evenly over `start_ns`.
+/// Spreads the node registrations, followed by each round of watches, evenly over `startup_ns`.
 fn first_steps(config: &Config, nodes: &[Node], start_ns: u64) -> BinaryHeap<Reverse<Step>> {
     let watches = (0..objects::WATCHES + config.objects).map(Action::Watch);
     let rounds: Vec<Action> = [Action::Register].into_iter().chain(watches).collect();
@@ -302,7 +304,7 @@ impl ReactiveGenerator for Kubelets {
             };
             let is_success = outcome.is_success();
             let (next, pause_ns) = match action {
-                // After a timeout, the node may be there.
+                // After a timeout, the node may already exist.
                 Action::Register if is_success || outcome.status == Some(409) => {
                     known.uid = text(1);
                     self.objects.learn_time(&text(2), end_ns);
@@ -326,12 +328,12 @@ impl ReactiveGenerator for Kubelets {
                     (Action::CreateLease, 0)
                 }
                 Action::PatchLease => (Action::PatchLease, RETRY_NS),
-                // Only a lease that is there can be patched.
+                // Only an existing lease can be patched.
                 Action::CreateLease if outcome.status != Some(409) => (action, RETRY_NS),
                 Action::CreateLease | Action::RenewLease => (Action::PatchLease, 0),
                 Action::Status if is_success => (Action::Status, STATUS_NS),
                 Action::Status => (Action::Status, LEASE_NS),
-                // The measured time of a watch is that until it began.
+                // A watch's service time only covers establishing the watch.
                 Action::Watch(_) => (action, self.now_ns - end_ns + SECOND_NS),
             };
             self.plan(end_ns + pause_ns, node, next);
@@ -357,7 +359,8 @@ impl Kubelets {
         }));
     }
 
-    /// Makes the next planned request ready for the host. False if none is due within [`AHEAD_NS`] of the last answer.
+    /// Queues the next scheduled request for the host. Returns false if none is scheduled within [`LOOKAHEAD_NS`] of
+    /// the latest response.
     fn queue_next(&mut self) -> bool {
         let end_ns = self.start_ns.max(self.now_ns + AHEAD_NS);
         let next = self.planned.peek();

@@ -1,4 +1,4 @@
-//! What kubelets write, and what they watch.
+//! The objects that kubelets write, and the paths that they watch.
 
 use kperf_formats::rfc3339;
 use kperf_sdk::generator::prelude::*;
@@ -9,25 +9,26 @@ pub(crate) const NODES: &str = "/api/v1/nodes";
 pub(crate) const LEASES: &str = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
 /// Number of watches of a node without pods.
 pub(crate) const WATCHES: u32 = 3;
-/// Kubelets report at most so many images, which are most of a node's size.
+/// Kubelets report at most this many images, which make up most of a Node object's size.
 const IMAGES: u32 = 50;
-/// Stands for the name of a node.
+/// Placeholder for the node name.
 const NAME: &str = "$name";
 
-/// The objects of a run.
+/// Builds the request bodies of a run.
 pub(crate) struct Objects {
-    /// Beginning of the names of all nodes.
+    /// Common prefix of all node names.
     prefix: String,
     labels: Value,
-    /// A node's JSON, cut where its name belongs.
+    /// The JSON of a node, split at each occurrence of its name.
     node: Vec<String>,
-    /// When the phase began, in nanoseconds since 1970; none until an answer has told it, as plugins have no clock.
+    /// Start of the phase, in nanoseconds since the Unix epoch. Plugins have no clock, so this is `None` until a
+    /// response contains a timestamp.
     start_unix_ns: Option<u64>,
 }
 
 impl Objects {
     pub(crate) fn new(run: &str, digest: u32) -> Self {
-        // By this label `kperf-host cleanup` finds them.
+        // `kperf-host cleanup` finds the objects by this label.
         let labels = match run {
             "" => json!({}),
             run => json!({"kperf-host.io/run": run}),
@@ -44,7 +45,7 @@ impl Objects {
         format!("{}-{number}", self.prefix)
     }
 
-    /// Learns what time it was at this moment of the phase.
+    /// Derives the phase's start time from a server timestamp that was received `elapsed_ns` into the phase.
     pub(crate) fn learn_time(&mut self, rfc3339: &str, at_ns: u64) {
         if self.start_unix_ns.is_none() {
             let now_ns = rfc3339::unix_ns(rfc3339);
@@ -56,7 +57,7 @@ impl Objects {
         self.start_unix_ns.unwrap_or_default() + at_ns
     }
 
-    /// A time with microseconds, which leases must have.
+    /// Formats a timestamp with microsecond precision, which leases require.
     fn micro_time(&self, at_ns: u64) -> String {
         let unix_us = self.unix_ns(at_ns) / 1000;
         let seconds = rfc3339::to_the_second(u128::from(unix_us / 1_000_000));
@@ -156,12 +157,13 @@ fn node(labels: &Value) -> Value {
     })
 }
 
-/// Path of the watch with this number: first those that all kubelets have, then one for each ConfigMap and Secret.
+/// Returns the path of a node's watch by index: first the watches that every kubelet has, then one per ConfigMap and
+/// Secret.
 pub(crate) fn watch(name: &str, number: u32) -> String {
     let (collection, selector) = match number {
         0 => (NODES.to_owned(), format!("metadata.name%3D{name}")),
         1 => ("/api/v1/pods".to_owned(), format!("spec.nodeName%3D{name}")),
-        // Headless services have no variables in pods.
+        // Headless services produce no environment variables in pods.
         2 => (
             "/api/v1/services".to_owned(),
             "spec.clusterIP%21%3DNone".to_owned(),

@@ -1,4 +1,4 @@
-//! One request of a kubelet, and the tag by which its answer is recognised.
+//! A single kubelet request, and the tag that identifies its response.
 
 use crate::SECOND_NS;
 
@@ -7,14 +7,14 @@ pub(crate) enum Action {
     Register,
     CreateLease,
     RenewLease,
-    /// Changes a lease whose version is not known.
+    /// Renews a lease whose resource version is unknown.
     PatchLease,
     Status,
-    /// Begins the watch with this number.
+    /// Starts the watch with this index.
     Watch(u32),
 }
 
-/// A request that is planned, or that was answered.
+/// A scheduled or completed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Step {
     pub(crate) due_ns: u64,
@@ -23,8 +23,8 @@ pub(crate) struct Step {
 }
 
 impl Step {
-    /// The number that comes back with the answer: 29 bits for the time in hundredths of a second, 7 for the action, 17 for the
-    /// node.
+    /// Encodes the step as a tag, which is returned with the response: 29 bits for the time in hundredths of a second,
+    /// 7 for the action and 17 for the node.
     pub(crate) fn tag(self) -> u64 {
         let action = match self.action {
             Action::Register => 0,

@@ -8,7 +8,7 @@ fn open(config: Value) -> Opened<Kubelets> {
     testing::open(config).unwrap()
 }
 
-/// The next requests with their times in seconds.
+/// Drains the pending requests, each with its send time in seconds.
 fn take(opened: &Opened<Kubelets>) -> Vec<(f64, Request)> {
     let mut all = Vec::new();
     loop {
@@ -60,7 +60,7 @@ fn a_lease_is_replaced_every_ten_seconds_with_its_version() {
     assert!(renewed.starts_with("2026-01-01T00:00:14."), "{renewed}");
     assert_eq!(renewed.len(), "2026-01-01T00:00:14.000000Z".len());
 
-    // Somebody else has changed the lease: a patch needs no version, and its answer has the new one.
+    // Another client has updated the lease: a patch needs no resource version, and its response contains the new one.
     opened.observe(&[renew.answered(409)]).unwrap();
     let patch = take(&opened);
     assert_eq!(patch[0].1.method, "PATCH");

@@ -1,7 +1,7 @@
 //! kperf's `patch`: patches random objects `<name>-0` to `<name>-<keySpaceSize - 1>`.
 //!
-//! A server writes nothing if a patch changes nothing. A fixed body, as in kperf, writes each object once, unless
-//! another body sets the same field to another value.
+//! The API server skips the write if a patch changes nothing. A fixed body, as in kperf, therefore writes each object
+//! only once, unless another body sets the same field to a different value.
 
 use std::{cell::RefCell, collections::BTreeMap};
 
@@ -22,10 +22,10 @@ struct Config {
     /// API version, for example `v1`.
     #[schemars(length(min = 1))]
     version: String,
-    /// Plural lower-case name, for example `configmaps`.
+    /// Lower-case plural resource name, for example `configmaps`.
     #[schemars(length(min = 1))]
     resource: String,
-    /// Namespace; empty for objects that have none.
+    /// Namespace; empty for cluster-scoped objects.
     #[serde(default)]
     namespace: String,
     /// Objects are named `<name>-<number>`.
@@ -34,14 +34,14 @@ struct Config {
     /// Number of objects.
     #[schemars(range(min = 1))]
     key_space_size: i64,
-    /// Kind of the patch, which decides the content type.
+    /// Patch type, which determines the content type.
     #[schemars(extend("enum" = ["json", "merge", "strategic-merge"]))]
     patch_type: String,
     /// The patch, as JSON.
     #[schemars(length(min = 1))]
     body: String,
-    /// A text in `body` that each request replaces by a new number, so that each patch changes its object. Without a
-    /// placeholder, the server writes an object only at its first patch.
+    /// A string in `body` that is replaced with a new number in each request, so that every patch changes its object.
+    /// Without a placeholder, the server writes an object only on its first patch.
     #[serde(default)]
     placeholder: String,
 }
@@ -50,11 +50,11 @@ struct Patch {
     template: TemplateId,
     keys: KeySpace,
     numbered: Option<Numbered>,
-    /// The patched objects, until it was checked whether their patches keep changing them.
+    /// The patched objects; `None` once the check for no-op patches has run.
     unchecked: Option<Objects>,
 }
 
-/// A body without its placeholder, and the number to put there next.
+/// A body split at its placeholder, and the next number to insert there.
 struct Numbered {
     before: String,
     next: u64,
@@ -62,7 +62,7 @@ struct Numbered {
 }
 
 impl Numbered {
-    /// `None` if there is no placeholder.
+    /// Returns `None` if there is no placeholder.
     fn new(context: &OpenContext, body: &str, placeholder: &str) -> Result<Option<Self>, Failure> {
         if placeholder.is_empty() {
             return Ok(None);
@@ -72,8 +72,8 @@ impl Numbered {
             let message = format!("`{placeholder}` must stand in the body once");
             return Err(Failure::invalid_config("placeholder", message));
         };
-        // The numbers depend on the run, as the objects may still have the patches of an earlier run with the same
-        // seed.
+        // The numbers depend on the run ID, because the objects may still hold the patches of an earlier run with the
+        // same seed.
         let run = digest(context.label("run-id").unwrap_or_default().as_bytes());
         let own = context.random().below(u64::MAX);
         Ok(Some(Self {
@@ -84,12 +84,12 @@ impl Numbered {
     }
 }
 
-/// The series of the requests, and the beginning of the objects' names.
+/// The series of the requests, and the name prefix of the objects.
 type Objects = (String, String);
 
 /// The fields that a body sets.
 struct Writes {
-    /// Values by JSON pointers, each with a slash at its end.
+    /// Values keyed by JSON pointer; each pointer ends with a slash.
     fields: Vec<(String, Value)>,
     /// True if the body has a placeholder or appends to a list.
     always_changes: bool,
@@ -126,7 +126,7 @@ impl Writes {
     }
 }
 
-/// True if a body always sets the same values, and no body changes one of them.
+/// Returns true if some body always sets the same values and no other body overwrites any of them.
 fn has_fixed_body(bodies: &[Writes]) -> bool {
     // The value of each field; `None` if it varies.
     let mut values = BTreeMap::new();
@@ -156,7 +156,7 @@ thread_local! {
     static BODIES: RefCell<BTreeMap<Objects, Vec<Writes>>> = const { RefCell::new(BTreeMap::new()) };
 }
 
-/// The content type of kperf's patch types.
+/// Returns the content type for one of kperf's patch types.
 fn content_type(patch_type: &str) -> Result<&'static str, Failure> {
     match patch_type {
         "json" => Ok("application/json-patch+json"),
@@ -218,7 +218,7 @@ impl Generator for Patch {
             .template("PATCH")
             .header("content-type", content_type)
             .body(first);
-        // Only once for all shards, and not when the host opens the plugin before the run to look at it.
+        // Check only once across all shards, and not when the host opens the plugin for validation before the run.
         let is_first = context.shard == 0 && context.label("run-id").is_some();
         let objects = (template.series.clone(), config.name);
         if is_first {

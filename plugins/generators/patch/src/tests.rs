@@ -66,7 +66,7 @@ fn a_number_makes_each_patch_another() {
         .collect();
     assert_eq!(bodies.len(), 100);
     assert!(testing::logs().is_empty());
-    // The placeholder may also stand for a number without quotes.
+    // The placeholder may also be an unquoted number.
     assert!(testing::open::<Patch>(config(r#"{"spec":{"n":NUMBER}}"#)).is_ok());
     for body in ["{}", r#"{"a":NUMBER,"b":NUMBER}"#] {
         let failure = testing::open::<Patch>(config(body)).err().unwrap();

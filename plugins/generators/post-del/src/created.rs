@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-/// Maximum number of objects to remember, which takes 8 MiB. Further objects are never deleted.
+/// Maximum number of objects to track, which takes 8 MiB. Further objects are never deleted.
 pub(crate) const MOST: usize = 1 << 20;
 
 /// Numbers of created objects, oldest first.
@@ -14,7 +14,7 @@ impl Created {
         self.0.pop_front()
     }
 
-    /// Adds a number at the end, unless the queue is full.
+    /// Appends a number, unless the queue is full.
     pub(crate) fn put(&mut self, number: u64) {
         if self.0.len() < MOST {
             self.0.push_back(number);

@@ -1,8 +1,8 @@
-//! kperf's `postDel`: creates pods, and deletes the oldest of those it created.
+//! kperf's `postDel`: creates pods, and deletes the oldest of the pods it created.
 //!
-//! A name may be deleted only after its creation succeeded, so this generator listens to what came back. Where
-//! kperf's queue of created names has no bound, this one has; what falls out stays in the cluster, as do those
-//! left at the end. All carry the label `kperf.io/run`:
+//! A pod may only be deleted after its creation has succeeded, so this generator observes the responses. Unlike
+//! kperf's, the queue of created names is bounded. Pods that do not fit in the queue remain in the cluster, as do the
+//! pods still queued at the end. All pods carry the label `kperf.io/run`:
 //! `kubectl delete pods -A -l kperf.io/run=<run id>` removes them.
 
 mod created;
@@ -30,22 +30,22 @@ struct Config {
     /// API version, for example `v1`.
     #[schemars(length(min = 1))]
     version: String,
-    /// What to create: `pods`.
+    /// Resource to create; only `pods` is supported.
     #[schemars(extend("enum" = ["pods"]))]
     resource: String,
     /// Namespace of the pods.
     #[serde(default)]
     namespace: String,
-    /// Share of requests that delete, while there is something to delete.
+    /// Fraction of requests that are deletes, as long as there are pods to delete.
     #[serde(default)]
     #[schemars(range(min = 0.0, max = 0.5))]
     delete_ratio: f64,
-    /// Bytes of the random environment variable `PAYLOAD`.
+    /// Size in bytes of the random environment variable `PAYLOAD`.
     #[serde(default)]
     #[schemars(range(min = 0))]
     payload_size: i64,
-    /// True if the pods are bound for kperf's virtual nodes (node label `type=kperf-virtualnodes`, taint
-    /// `kperf.io/nodepool`). Otherwise they land on real nodes, as kperf's do.
+    /// Schedule the pods on kperf's virtual nodes (node label `type=kperf-virtualnodes`, taint `kperf.io/nodepool`).
+    /// Otherwise they are scheduled on real nodes, as with kperf.
     #[serde(default)]
     virtual_nodes: bool,
 }
@@ -59,7 +59,7 @@ struct PostDel {
     names: Names,
     pod: PodBody,
     created: Created,
-    /// Path of an object up to the number in its name, and the rest of the path.
+    /// The part of an object's path before the number in its name, and the part after it.
     path: String,
     suffix: String,
 }
@@ -107,7 +107,7 @@ impl Generator for PostDel {
         let query = base_query(context);
         let collection = resource.path(&config.namespace);
         let names = Names::new(context);
-        // The template's own path is never sent: each delete brings its own.
+        // The template's path is never sent: each delete request sets its own path.
         let delete = template("DELETE", "DELETE", &format!("{collection}/:name"), &query);
         Ok(Self {
             create: templates.add(template("POST", "POST", &collection, &query)),
@@ -125,7 +125,7 @@ impl Generator for PostDel {
 
     fn next(&mut self, batch: &mut Batch) -> Result<(), Failure> {
         while batch.has_room() {
-            // Draw in steps of a thousandth, as kperf does.
+            // Sample in steps of 0.001, as kperf does.
             let draw = self.random.below(1_000) as f64 / 1_000.0;
             let oldest = if draw < self.delete_ratio {
                 self.created.take_oldest()
@@ -152,7 +152,7 @@ impl ReactiveGenerator for PostDel {
             let exists = if outcome.template == self.create {
                 outcome.is_success()
             } else {
-                // If a deletion fails, it is tried again later, unless the object does not exist.
+                // A failed deletion is retried later, unless the object does not exist.
                 !outcome.is_success() && outcome.status != Some(404)
             };
             if exists {

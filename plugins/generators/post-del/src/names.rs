@@ -1,13 +1,13 @@
 //! Names of created objects: `kperf-<run>-<shard>-<number>`.
 //!
-//! kperf takes the time for the first part; a component has no clock. `<run>` is a digest of the run's id, the
-//! seed, and the profile's phase and entry, so that neither two runs nor two entries of one run meet; the shard
-//! keeps instances apart, the number requests.
+//! kperf uses the current time for the first part, but a component has no clock. `<run>` is a digest of the run ID, the
+//! seed, and the profile's phase and entry, so that names do not collide between runs or between the entries of one
+//! run. The shard distinguishes instances, and the number distinguishes requests.
 
 use kperf_sdk::generator::OpenContext;
 use kperf_sdk::random::digest;
 
-/// Names of the objects that one instance of the plugin creates.
+/// Generates the names of the objects that one plugin instance creates.
 #[derive(Debug)]
 pub(crate) struct Names {
     prefix: String,
@@ -38,12 +38,12 @@ impl Names {
         }
     }
 
-    /// The beginning of all names of this instance; a number follows.
+    /// Returns the common prefix of this instance's names; a number follows it.
     pub(crate) fn prefix(&self) -> &str {
         &self.prefix
     }
 
-    /// The value of the label `kperf.io/run`: the run's id, if it can be a label's value, else the digest.
+    /// Returns the value of the label `kperf.io/run`: the run ID if it is a valid label value, otherwise the digest.
     pub(crate) fn run_label(&self) -> &str {
         &self.run_label
     }
@@ -55,7 +55,8 @@ impl Names {
     }
 }
 
-/// True if Kubernetes accepts the text as a label's value. The empty value does not count, as it would say nothing.
+/// Returns true if `text` is a valid Kubernetes label value. The empty value is rejected, because it would not identify
+/// the run.
 fn is_label_value(text: &str) -> bool {
     let ends_well = |byte: Option<u8>| byte.is_some_and(|byte| byte.is_ascii_alphanumeric());
     text.len() <= 63

@@ -1,15 +1,15 @@
-//! The bodies of pods: kperf's, with a label for finding the pods again.
+//! Pod bodies: the same as kperf's, plus a label for finding the pods later.
 
 use kperf_sdk::generator::Part;
 use kperf_sdk::serde_json::{Value, json};
 
 use crate::names::Names;
 
-/// Placeholders for the parts that differ from pod to pod, where the text is then cut.
+/// Placeholders for the parts that differ between pods. The JSON is split at them.
 const NUMBER: &str = "\u{1}number\u{1}";
 const PAYLOAD: &str = "\u{1}payload\u{1}";
 
-/// A pod's JSON, cut where the number of its name and the payload belong.
+/// A pod's JSON, split where the number in its name and the payload are inserted.
 #[derive(Debug)]
 pub(crate) struct PodBody {
     before: String,
@@ -21,8 +21,8 @@ impl PodBody {
     pub(crate) fn new(namespace: &str, names: &Names, virtual_nodes: bool) -> Self {
         let text = pod(namespace, names, virtual_nodes).to_string();
         let mark = |mark| Value::from(mark).to_string().replace('"', "");
-        // The user's namespace may contain anything, even these placeholders. It stands between the name and the
-        // payload, so that the first number and the last payload are ours.
+        // The user's namespace may contain anything, even these placeholders. It comes between the name and the
+        // payload, so the first number placeholder and the last payload placeholder are the real ones.
         let (rest, after) = text.rsplit_once(&mark(PAYLOAD)).unwrap_or((&text, ""));
         let (before, between) = rest.split_once(&mark(NUMBER)).unwrap_or((rest, ""));
         Self {
@@ -32,7 +32,7 @@ impl PodBody {
         }
     }
 
-    /// The body of the pod with this number.
+    /// Returns the body of the pod with this number.
     #[inline]
     pub(crate) fn of(&self, number: u64, payload: impl Part) -> impl Part {
         (&self.before, number, &self.between, payload, &self.after)

@@ -22,7 +22,7 @@ fn name(request: &Request) -> String {
     name.to_owned()
 }
 
-/// Takes requests until `n` of a method were seen, answering them with `status`.
+/// Pulls requests and responds to each with `status`, until `n` requests of `method` have been seen.
 fn drive(
     opened: &Opened<PostDel>,
     n: usize,
@@ -61,7 +61,7 @@ fn series_and_paths_are_kperfs() {
         delete.series,
         "DELETE /api/v1/namespaces/ns1/pods/:name?timeout=1m0s"
     );
-    // kperf sends neither with a content type.
+    // kperf sends neither request with a content type.
     assert!(create.headers.is_empty() && delete.headers.is_empty());
 }
 
@@ -146,7 +146,7 @@ fn the_delete_ratio_holds() {
         let outcomes: Vec<_> = requests.iter().map(|r| r.answered(200)).collect();
         opened.observe(&outcomes).unwrap();
     }
-    // 4000 draws at 0.4, five standard deviations; the first batches have nothing to delete.
+    // 4000 samples at p = 0.4, within five standard deviations; the first batches have nothing to delete.
     assert!((1_430..=1_755).contains(&deletes), "{deletes}");
     let none = open(with("deleteRatio", json!(0)));
     assert!(drive(&none, 200, "POST", |_| 201).len() >= 200);

@@ -1,6 +1,6 @@
 //! kperf's `put`: replaces random ConfigMaps `<name>-0` to `<name>-<keySpaceSize - 1>`, each time with a new payload.
 //!
-//! The ConfigMaps must exist. What is put has no labels: those that were there are gone afterwards.
+//! The ConfigMaps must already exist. The new body has no labels, so any existing labels are removed.
 
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{KeySpace, Resource, base_query};
@@ -13,14 +13,14 @@ use kube_requests::{KeySpace, Resource, base_query};
     deny_unknown_fields
 )]
 struct Config {
-    /// API group: empty, or `core`, which means the same here.
+    /// API group: empty or `core`, which are equivalent here.
     #[serde(default)]
     #[schemars(extend("enum" = ["", "core"]))]
     group: String,
     /// API version: `v1`.
     #[schemars(extend("enum" = ["v1"]))]
     version: String,
-    /// What to replace: `configmaps`.
+    /// Resource to replace; only `configmaps` is supported.
     #[schemars(extend("enum" = ["configmaps"]))]
     resource: String,
     /// Namespace of the ConfigMaps.
@@ -32,11 +32,11 @@ struct Config {
     /// Number of ConfigMaps.
     #[schemars(range(min = 1))]
     key_space_size: i64,
-    /// Bytes of the random payload in `data.payload`. Required.
+    /// Size in bytes of the random payload in `data.payload`. Required.
     #[serde(default)]
     #[schemars(range(min = 1))]
     payload_size: Option<i64>,
-    /// Older spelling of `payloadSize`.
+    /// Deprecated alias of `payloadSize`.
     #[serde(default)]
     #[schemars(range(min = 1), extend("deprecated" = true))]
     value_size: Option<i64>,
@@ -46,7 +46,7 @@ struct Put {
     template: TemplateId,
     keys: KeySpace,
     payload_bytes: usize,
-    /// The body in three parts: up to the key, between key and payload, and after the payload.
+    /// The body before the key, and between the key and the payload. [`BODY_END`] follows the payload.
     before: String,
     between: String,
 }
@@ -143,7 +143,7 @@ impl Generator for Put {
     }
 }
 
-/// Escapes a text for use between the quotes of a JSON string.
+/// Escapes text for use inside a JSON string.
 fn json_text(text: &str) -> String {
     let quoted = Value::from(text).to_string();
     let inside = quoted

@@ -1,17 +1,17 @@
-//! Sends the requests of a Kubernetes audit log, or of a plain trace, at the times when they were recorded.
+//! Replays the requests of a Kubernetes audit log, or of a plain trace, with their recorded timing.
 //!
 //! ```text
-//! a line → Record → Request (what a server of today can answer) → in the order of their starts → sent at that time
+//! line → Record → Request (adapted to the target server) → sorted by start time → sent at that time
 //! ```
 //!
-//! The log is read while it is sent, so that its length does not matter. Kinds of requests must be declared before the
-//! first request. Kinds that are not in the beginning of the log are therefore measured together, by verb, as
-//! `GET /:other` and so on.
+//! The log is streamed during the replay, so its length does not matter. Request templates must be declared before the
+//! first request. Kinds of requests that do not occur near the start of the log are therefore measured together, by
+//! verb, as `GET /:other` and so on.
 //!
-//! Watches are held as long as in the log. If a recorded watch began at a known resource version, it begins at the
-//! present one here, which a LIST of one namespace returns once a minute. Writes are left out unless the configuration
-//! asks for them, and writes of secrets always. An update becomes a merge patch if its kind cannot be updated without the
-//! present resource version. Each shard sends every n-th request.
+//! Watches stay open for as long as they did in the log. A recorded watch that started from a specific resource version
+//! starts from the current one, which is fetched once a minute by listing one namespace. Writes are skipped unless the
+//! configuration enables them, and writes of secrets are always skipped. An update becomes a merge patch if its kind
+//! cannot be updated without the current resource version. Each shard sends every n-th request.
 
 mod lines;
 mod log;
@@ -33,28 +33,28 @@ use rename::Rename;
 pub use request::Place;
 use request::Shape;
 
-/// Which requests to send again, and how.
+/// Which requests to replay, and how.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 #[schemars(extend("recognises" = [
     {"name": "Kubernetes audit log", "keys": ["auditID", "requestURI"], "file": "log"},
 ], "x-shares-schedule" = true))]
 pub struct Config {
-    /// The log: events of `audit.k8s.io/v1`, one on each line, also as cloud providers export them; or lines of
-    /// `TIME METHOD PATH [SECONDS [BODY]]`. It may be compressed with gzip.
+    /// The log file: `audit.k8s.io/v1` events, one per line, also in the export formats of cloud providers; or lines of
+    /// the form `TIME METHOD PATH [SECONDS [BODY]]`. The file may be compressed with gzip.
     log: String,
-    /// Speed compared with the recording: 2 sends the requests in half the time.
+    /// Replay speed relative to the recording: 2 sends the requests in half the time.
     #[serde(default = "one")]
     #[schemars(range(min = 0.001, max = 1000.0))]
     speed: f64,
-    /// New names for namespaces, in which `*` stands for any text: `{"team-*": "copy-of-team-*"}`.
+    /// Namespace renames, in which `*` matches any text: `{"team-*": "copy-of-team-*"}`.
     #[serde(default)]
     namespaces: BTreeMap<String, String>,
-    /// Send writes, too, if the log has their bodies (level `Request`).
+    /// Also replay writes, if the log contains their bodies (audit level `Request`).
     #[serde(default)]
     writes: bool,
-    /// Send each request in the name of its recorded user and groups. Needs `--grant impersonate:users`, and the right to
-    /// impersonate them.
+    /// Impersonate the recorded user and groups of each request. Requires `--grant impersonate:users` and RBAC
+    /// permission to impersonate them.
     #[serde(default)]
     impersonate: bool,
 }
@@ -63,29 +63,29 @@ fn one() -> f64 {
     1.0
 }
 
-/// Time before the first recorded request, for asking for the present resource version.
+/// Delay before the first recorded request, which leaves time to fetch the current resource version.
 const LEAD_NS: u64 = 100_000_000;
-/// How long to use a resource version. Servers forget older changes after some minutes.
+/// How long a fetched resource version is used. Servers compact older changes after a few minutes.
 const REVISION_AGE_NS: u64 = 60_000_000_000;
-/// Latest time of a request: the host takes no times above 2^53.
+/// The latest time at which a request can be scheduled: the host rejects times above 2^53.
 const LAST_NS: u64 = 100 * 24 * 3600 * 1_000_000_000;
-/// Lines to read at once: few, because requests wait meanwhile.
+/// Maximum number of requests read per call. It is small because reading delays pending requests.
 const PORTION: u32 = 16;
 
 pub struct Replay {
     log: Log,
-    /// True if the log was longer than what was read before the first request.
+    /// True if the log was not fully read before the first request.
     is_long: bool,
-    /// True if all remaining requests are due after [`LAST_NS`].
+    /// True if all remaining requests are scheduled after [`MAX_SCHEDULE_NS`].
     is_over: bool,
     speed: f64,
     templates: BTreeMap<Shape, TemplateId>,
     shard: u64,
     shards: u64,
-    /// Number of requests so far, in all shards.
+    /// Number of requests read so far, across all shards.
     count: u64,
     last_ns: u64,
-    /// Times and requests that the host has not taken yet.
+    /// Send times and requests that the host has not fetched yet.
     times_ns: VecDeque<u64>,
     requests: VecDeque<Due>,
     revision: Revision,
@@ -97,11 +97,11 @@ enum Due {
 }
 
 struct Revision {
-    /// Template of the request for the resource version; `None` if no watch needs one.
+    /// Template of the request that fetches the resource version; `None` if no watch needs one.
     ask: Option<TemplateId>,
-    /// When to ask for the resource version again.
+    /// When to fetch the resource version again.
     next_ns: u64,
-    /// The resource version: `None` before the first answer, empty if the server does not say it.
+    /// The resource version: `None` before the first response, and empty if the server did not return one.
     known: Option<String>,
 }
 
@@ -120,7 +120,7 @@ impl Generator for Replay {
             impersonate: config.impersonate,
         };
         let (path, is_by_user, writes) = (rules.log.clone(), rules.impersonate, rules.writes);
-        // Without a run's id, the host opens the plugin to look at it before the run: say what is in the log.
+        // Without a run ID, the host is opening the plugin for validation before the run: summarise the log.
         let log = if context.label("run-id").is_none() {
             let log = Log::look(rules)?;
             kperf_sdk::warn!("{}", log.summary());
@@ -159,7 +159,7 @@ impl Generator for Replay {
         let ask = (is_long || wants_revision).then(|| {
             let path = "/api/v1/namespaces?limit=1";
             let series = format!("LIST {path} (resource version for watches)");
-            // Values are captured from JSON, whatever format the load asks for.
+            // Captures need JSON responses, whatever content type the load profile requests.
             let ask = Template::get(series, path).header("accept", "application/json");
             templates.add(ask.capture("/metadata/resourceVersion"))
         });
@@ -208,7 +208,7 @@ impl Generator for Replay {
             };
             let wants_revision = timed.request.wants_revision;
             if wants_revision && self.revision.known.is_none() {
-                // Wait for the answer with the resource version.
+                // Wait for the response that contains the resource version.
                 self.requests.push_front(Due::Request(timed));
                 break;
             }
@@ -271,7 +271,7 @@ impl ReplayGenerator for Replay {
 }
 
 impl Replay {
-    /// Reads on until there is a request for this shard; false at the end.
+    /// Reads until a request for this shard is queued. Returns false at the end of the log.
     fn read(&mut self) -> Result<bool, Failure> {
         while !self.is_over
             && let Some(timed) = self.log.next()?
@@ -302,7 +302,7 @@ impl Replay {
             self.requests.push_back(Due::Request(Box::new(timed)));
             return Ok(true);
         }
-        // Only at the end of the log is it known what was left out.
+        // The skipped requests are only known once the whole log has been read.
         if std::mem::take(&mut self.is_long) && self.shard == 0 {
             kperf_sdk::warn!("{}", self.log.summary());
         }
@@ -322,7 +322,7 @@ impl Replay {
 fn template(shape: &Shape) -> Template {
     let series = format!("{} {}", shape.verb, shape.path);
     let template = match shape.verb {
-        // Just a default, because each watch is held for a time of its own.
+        // Only a default: each watch request sets its own duration.
         "WATCH" => Template::watch(series, &shape.path, Duration::from_secs(1)),
         _ => Template::new(series, shape.method, &shape.path),
     };
@@ -333,7 +333,7 @@ fn template(shape: &Shape) -> Template {
     let Some(user) = &shape.user else {
         return template;
     };
-    // The server adds `system:authenticated` by itself.
+    // The server adds `system:authenticated` automatically.
     let groups = user
         .groups
         .iter()

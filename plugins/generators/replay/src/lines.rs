@@ -1,4 +1,4 @@
-//! Reads the lines of a log, one after another. Events that share a record are returned one by one.
+//! Reads a log line by line. If a record contains several events, each is returned separately.
 
 use std::{io::BufRead as _, vec::IntoIter};
 
@@ -7,27 +7,28 @@ use memchr::{memchr2, memmem};
 
 use crate::wrapped::{BodyLines, Events, is_object};
 
-/// Maximum number of bytes that are kept of a line: more than an API server takes for an object, and little for a
+/// Maximum number of bytes retained per line: more than an API server accepts for an object, but small relative to a
 /// plugin's memory.
 const MAX_LINE_BYTES: usize = 16 << 20;
-/// Firehose joins a whole file of records without line breaks. After this many bytes, a line ends with its next record.
+/// Firehose concatenates a whole file of records without line breaks. Past this length, a line is split at the next
+/// record.
 const LONG_LINE_BYTES: usize = 256 << 10;
 
 pub(crate) struct Lines {
     file: File,
     line: Vec<u8>,
-    /// The line before, which is the log's last one once its end is reached.
+    /// The previous line, which is the log's last line once the end is reached.
     before: Vec<u8>,
-    /// Remaining events of the record that was read last.
+    /// Remaining events of the most recently read record.
     events: IntoIter<String>,
     body_lines: BodyLines,
     /// Bytes read so far.
     pub(crate) bytes: u64,
-    /// Zero bytes read so far. `copytruncate` of logrotate leaves them in place of the earlier log.
+    /// NUL bytes read so far. logrotate's `copytruncate` leaves them in place of the earlier log.
     zero_bytes: u64,
-    /// Bytes so far that were beyond [`MAX_LINE_BYTES`].
+    /// Bytes dropped so far because they were beyond [`MAX_LINE_BYTES`].
     excess_bytes: u64,
-    /// Cut events so far in lines that have whole ones, too. Other lines count as unreadable.
+    /// Truncated events so far in lines that also contain complete events. Other lines count as unreadable.
     cut_events: u64,
 }
 
@@ -47,7 +48,7 @@ impl Lines {
         })
     }
 
-    /// The next line or event; `None` at the end.
+    /// Returns the next line or event, or `None` at the end.
     pub(crate) fn next(&mut self) -> Result<Option<&[u8]>, Failure> {
         std::mem::swap(&mut self.line, &mut self.before);
         self.line.clear();
@@ -71,7 +72,7 @@ impl Lines {
         Ok(Some(&self.line))
     }
 
-    /// Reads a line, which ends at a line feed or before a zero byte. Returns false at the end of the log.
+    /// Reads a line, which ends at a line feed or before a NUL byte. Returns false at the end of the log.
     fn read(&mut self) -> Result<bool, Failure> {
         loop {
             let page = self.file.fill_buf();
@@ -107,7 +108,7 @@ impl Lines {
         }
     }
 
-    /// Kinds of input that were skipped so far, each with its count.
+    /// Returns the kinds of input skipped so far, each with its count.
     pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let all = [
             ("events that are cut", self.cut_events),
@@ -122,7 +123,7 @@ impl Lines {
     }
 }
 
-/// Number of zero bytes at the beginning of a page. There may be gigabytes of them, so compare whole words.
+/// Counts the NUL bytes at the start of a buffer. There may be gigabytes of them, so whole words are compared.
 fn zeros(page: &[u8]) -> usize {
     let (words, _) = page.as_chunks::<8>();
     let words = 8 * words.iter().take_while(|word| **word == [0; 8]).count();

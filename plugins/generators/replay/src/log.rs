@@ -1,7 +1,8 @@
-//! Returns the requests of a log in the order in which they started, however long the log is.
+//! Streams the requests of a log of any length, ordered by start time.
 //!
-//! A server writes a line when it has answered the request, so the lines are not in that order. Some are therefore read
-//! ahead and sorted. The line of a watch comes minutes after its start, so that [`Watches`] look further ahead.
+//! A server writes a line when it has responded to the request, so the lines are not ordered by start time. They are
+//! therefore sorted in a read-ahead buffer. The line of a watch comes minutes after its start, so [`WatchScanner`]
+//! reads further ahead.
 
 use std::{
     cmp::Reverse,
@@ -19,19 +20,20 @@ use crate::{
     watches::{AHEAD_BYTES, Watches},
 };
 
-/// Maximum number of kinds of requests known at the start. The host takes 10 000 templates: the others are for kinds
-/// that come later, and for the request for the resource version.
+/// Maximum number of request shapes declared at the start. The host accepts 10 000 templates; the remainder is for
+/// shapes that appear later, and for the request that fetches the resource version.
 pub(crate) const MAX_SHAPES: usize = 9_900;
-/// Maximum number of requests that are read ahead, and maximum size of their bodies in bytes. If lines are further out of
-/// order, some requests are sent later than recorded.
+/// Size of the read-ahead buffer: the maximum number of requests, and the maximum size of their bodies in bytes. If
+/// lines are further out of order, some requests are sent later than recorded.
 const MOST_AHEAD: (usize, usize) = (100_000, 64 << 20);
-/// Lines to read before the first request, if they have any requests: a long log must not delay the start.
+/// Number of lines to read before the first request, provided they contain any requests: a long log must not delay the
+/// start.
 const BEGINNING_LINES: u64 = 200_000;
-/// Maximum number of lines to read for one request, because a call has little time.
+/// Maximum number of lines read per request, because each plugin call has a short time limit.
 const LINES_PER_REQUEST: u64 = 200;
-/// If a watch began this much earlier than the first other request, it is older than the log.
+/// A watch that started this long before the first other request is considered to predate the log.
 const OLDER_NS: u64 = 10_000_000_000;
-/// Lines that are further out of order are reported. Only watches take longer than a minute.
+/// Lines that are further out of order than this cause a warning. Only watches take longer than a minute.
 const FAR: Duration = Duration::from_secs(120);
 
 /// Decides which requests of a log are sent, and how.
@@ -61,7 +63,8 @@ impl Rules {
         Ok(request)
     }
 
-    /// The kinds of requests in the whole log, up to the maximum number. Reading all of it takes long.
+    /// Returns the request shapes of the whole log, stopping once the limit is exceeded. This is slow, because it reads
+    /// the entire log.
     fn all_shapes(&self) -> Result<BTreeSet<Shape>, Failure> {
         let mut lines = Lines::open(&self.log)?;
         let mut shapes = BTreeSet::new();
@@ -87,22 +90,22 @@ pub(crate) struct Timed {
     pub(crate) request: Request,
 }
 
-/// What the lines read so far contained.
+/// Statistics about the lines read so far.
 #[derive(Debug, Default)]
 struct Found {
     /// Requests other than watches.
     requests: u64,
     watches: u64,
-    /// Time of the earliest entry of Cloud Logging; `None` in other logs.
+    /// Time of the earliest Cloud Logging entry; `None` for other logs.
     gke_since_ns: Option<u64>,
     left_out: BTreeMap<LeftOut, u64>,
     newest_ns: u64,
     last_ns: u64,
-    /// The longest time by which a line started before an earlier one.
+    /// The largest amount by which a request started before one on an earlier line.
     disorder: Duration,
     /// Time at which the previous line was written.
     previous_ns: u64,
-    /// Numbers of lines that were written later, and earlier, than the previous one.
+    /// Number of lines written later, and earlier, than the previous line.
     rises: u64,
     falls: u64,
 }
@@ -138,9 +141,9 @@ impl Found {
         self.requests + self.watches == 0
     }
 
-    /// A warning if some requests cannot be sent at their times.
+    /// Returns a warning if some requests cannot be sent at their recorded times.
     fn disorder(&self) -> Option<String> {
-        // No warning for a log that is newest first: it is either sorted whole, so that no request is late, or refused.
+        // No warning for a newest-first log: it is either sorted completely, so that no request is late, or rejected.
         (self.disorder > FAR && !self.is_newest_first()).then(|| {
             format!(
                 "lines are up to {} s out of order: put the logs of several servers together by time",
@@ -155,20 +158,20 @@ pub(crate) struct Log {
     lines: Lines,
     watches: Watches,
     waiting: BinaryHeap<Reverse<Waiting>>,
-    /// Bytes of the bodies in `waiting`.
+    /// Total size of the bodies in `buffer`.
     waiting_bytes: usize,
     most_ahead: (usize, usize),
     found: Found,
     is_read: bool,
     pub(crate) first_ns: u64,
-    /// Start of the latest request that was returned.
+    /// Start time of the most recently returned request.
     now_ns: u64,
-    /// Number of watches that were returned.
+    /// Number of watches returned so far.
     given_watches: u64,
     is_disorder_said: bool,
 }
 
-/// A request that was read ahead. The earliest comes first, and of those that started together the one written first.
+/// A request in the read-ahead buffer. Requests are ordered by start time, then by their position in the log.
 struct Waiting {
     place: (u64, u64),
     request: Request,
@@ -195,12 +198,12 @@ impl PartialEq for Waiting {
 impl Eq for Waiting {}
 
 impl Log {
-    /// Opens the log, and reads what must be known before the first request is sent.
+    /// Opens the log, and reads as much as is needed before the first request can be sent.
     pub(crate) fn open(rules: Rules) -> Result<Self, Failure> {
         Self::ahead(rules, MOST_AHEAD, AHEAD_BYTES)
     }
 
-    /// Opens the log, and reads enough of it to describe it.
+    /// Opens the log, and reads enough of it for a summary.
     pub(crate) fn look(rules: Rules) -> Result<Self, Failure> {
         Self::ahead(rules, MOST_AHEAD, 0)
     }
@@ -240,12 +243,12 @@ impl Log {
             ));
         }
         log.watches.last_ns = log.found.last_ns;
-        // Once the whole log is read, count its end as a place behind the last line.
+        // Once the whole log has been read, go one byte further so that the watch scanner also reaches the end.
         let end = log.lines.bytes + watches_ahead + u64::from(log.is_read);
         log.watches.read(&log.rules, end, u64::MAX)?;
         let other = log.waiting.peek().map(|Reverse(first)| first.place.0);
         let since_ns = other.map_or(0, |other| other.saturating_sub(OLDER_NS));
-        // Cloud Logging has 0 as start for watches that are older than the log. They begin with its earliest entry.
+        // In Cloud Logging, watches that predate the log have the start time 0. They start at the log's earliest entry.
         let is_unknown = log.watches.first_since(since_ns) == Some(0);
         let unknown = log.found.gke_since_ns.filter(|_| is_unknown);
         let known = log
@@ -257,12 +260,12 @@ impl Log {
         Ok(log)
     }
 
-    /// True if the whole log has been read.
+    /// Returns true if the whole log has been read.
     pub(crate) fn is_read(&self) -> bool {
         self.is_read
     }
 
-    /// True if the lines read so far have nothing to send.
+    /// Returns true if the lines read so far contain nothing to send.
     pub(crate) fn is_empty(&self) -> bool {
         self.waiting.is_empty() && self.watches.len() == 0
     }
@@ -271,8 +274,8 @@ impl Log {
         self.watches.want_revision()
     }
 
-    /// The kinds of the requests read so far; those of the whole log if it is short, or if requests are sent in their
-    /// users' names.
+    /// Returns the shapes of the requests read so far. This covers the whole log if it is short, or if users are
+    /// impersonated.
     pub(crate) fn shapes(&self) -> Result<BTreeSet<Shape>, Failure> {
         if self.rules.impersonate && !self.is_read {
             return self.rules.all_shapes();
@@ -287,7 +290,7 @@ impl Log {
         !self.is_read && self.waiting.len() < requests && self.waiting_bytes < bytes
     }
 
-    /// The next request; `None` at the end.
+    /// Returns the next request, or `None` at the end.
     pub(crate) fn next(&mut self) -> Result<Option<Timed>, Failure> {
         let (before, mut lines) = (self.found.requests, 0);
         while self.has_room()
@@ -352,7 +355,7 @@ impl Log {
         Ok(())
     }
 
-    /// Returns a warning that the log is not in order, once, as soon as this shows.
+    /// Returns a warning the first time that the log is found to be out of order.
     pub(crate) fn new_disorder(&mut self) -> Option<String> {
         if self.is_disorder_said {
             return None;
@@ -362,7 +365,7 @@ impl Log {
         Some(format!("{}: {disorder}", self.rules.log))
     }
 
-    /// Says what is sent and what is left out, as far as the log has been read.
+    /// Summarises the requests that are replayed and skipped, as far as the log has been read.
     pub(crate) fn summary(&self) -> String {
         let Found {
             requests,

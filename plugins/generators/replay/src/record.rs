@@ -1,4 +1,4 @@
-//! A line of a log: an event of an audit log, or `TIME METHOD PATH [SECONDS [BODY]]`.
+//! Parses one line of a log: an audit event, or `TIME METHOD PATH [SECONDS [BODY]]`.
 
 use std::borrow::Cow;
 
@@ -13,23 +13,23 @@ const OTHER_SERVICES: LeftOut = "entries of other Google services";
 
 #[derive(Debug)]
 pub struct Record<'a> {
-    /// Start of the request in nanoseconds. The log decides from when they count. 0 for the end of a watch in
-    /// Cloud Logging, which does not repeat the start.
+    /// Start of the request in nanoseconds, from an origin that depends on the log. It is 0 for the end of a watch in
+    /// Cloud Logging, which does not repeat the start time.
     pub start_ns: u64,
     pub end_ns: u64,
-    /// True if the answer had only begun, and a later event has its end.
+    /// True if the response had only started, and a later event records its end.
     pub is_open: bool,
-    /// Id that all events of a request share.
+    /// The ID that all events of a request share.
     pub id: Cow<'a, str>,
     /// The verb as in an audit log: `get`, `list`, `watch`, `create`, …
     pub verb: Cow<'a, str>,
     /// Path and query.
     pub uri: Cow<'a, str>,
-    /// True for an entry of Cloud Logging, which has only one time, and no query.
+    /// True for a Cloud Logging entry, which has only one timestamp and no query string.
     pub is_of_gke: bool,
     /// The body as JSON.
     pub body: Option<Cow<'a, str>>,
-    /// A [`User`] as JSON: the one whose rights the server checked.
+    /// The [`User`] that the server authorised, as JSON.
     pub user: Option<Cow<'a, str>>,
 }
 
@@ -44,7 +44,7 @@ pub(crate) struct User {
 
 /// `audit.k8s.io/v1`, kind `Event`: https://kubernetes.io/docs/reference/config-api/apiserver-audit.v1/
 ///
-/// The other names are those of the tables `AKSAudit` and `AKSAuditAdmin` in Azure's Log Analytics.
+/// The aliases are the column names of the tables `AKSAudit` and `AKSAuditAdmin` in Azure Log Analytics.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Event<'a> {
@@ -68,7 +68,8 @@ struct Event<'a> {
     impersonated_user: Option<&'a RawValue>,
 }
 
-/// The object in an event. Log Analytics exports objects as texts, and replaces those that are too large by words.
+/// Returns the JSON of an object in an event. Log Analytics exports objects as strings, and replaces oversized objects
+/// with a notice.
 fn object(value: &RawValue) -> Option<Cow<'_, str>> {
     let value = value.get();
     if !value.starts_with('"') {
@@ -79,7 +80,7 @@ fn object(value: &RawValue) -> Option<Cow<'_, str>> {
 }
 
 impl<'a> Record<'a> {
-    /// Reads a line; `Ok(None)` if it says nothing new about a request.
+    /// Parses a line. Returns `Ok(None)` if the line adds no information about a request.
     #[expect(clippy::result_unit_err, reason = "there is one way to be unreadable")]
     pub fn read(line: &'a [u8]) -> Result<Option<Self>, ()> {
         Self::of_line(line).map_err(drop)
@@ -126,21 +127,21 @@ impl<'a> Record<'a> {
         }))
     }
 
-    /// Reads an entry of Google's Cloud Logging. GKE names the method like `io.k8s.apps.v1.deployments.list`, and the
-    /// resource like `apps/v1/namespaces/default/deployments`, with `core` for the group without a name.
+    /// Converts a Google Cloud Logging entry. GKE writes the method as `io.k8s.apps.v1.deployments.list` and the
+    /// resource as `apps/v1/namespaces/default/deployments`, with `core` for the core group.
     fn of_gke(entry: &Value) -> Option<Self> {
         let text = |path| entry.pointer(path).and_then(Value::as_str);
         let (kind, verb) = text("/protoPayload/methodName")?.rsplit_once('.')?;
         let resource = text("/protoPayload/resourceName")?;
         let uri = match resource.split_once('/') {
-            // Requests that are not about objects have their path as resource: `readyz`, `apis/apps/v1`.
+            // Non-resource requests have their path as the resource: `readyz`, `apis/apps/v1`.
             _ if kind == "io.k8s" => format!("/{}", resource.trim_start_matches('/')),
             Some(("core", path)) => uri_of(verb, &format!("/api/{path}")),
             Some(_) => uri_of(verb, &format!("/apis/{resource}")),
             None => return None,
         };
         let time_ns = rfc3339::unix_ns(text("/timestamp")?)?;
-        // Watches and other long requests have one entry for their beginning and one for their end.
+        // Watches and other long-running requests have one entry for their start and one for their end.
         let operation = &entry["operation"];
         let (is_begin, is_end) = (operation["first"] == true, operation["last"] == true);
         let ends_watch = verb == "watch" && is_end && !is_begin;
@@ -189,7 +190,7 @@ impl<'a> Record<'a> {
             uri: Cow::Borrowed(uri),
             is_of_gke: false,
             body: Some(body.trim_ascii())
-                // Other tools write further columns, such as the status code.
+                // Other tools write additional columns, such as the status code.
                 .filter(|body| body.starts_with(['{', '[']))
                 .map(Cow::Borrowed),
             user: None,
@@ -197,7 +198,8 @@ impl<'a> Record<'a> {
     }
 }
 
-/// Path and query of a request about a resource. GKE names the object even if the request went to its collection.
+/// Returns the path and query of a resource request. GKE names the object even if the request was sent to its
+/// collection.
 fn uri_of(verb: &str, path: &str) -> String {
     let place = Place::of(path);
     let is_object = !place.is_collection && place.subresource.is_empty();

@@ -1,14 +1,14 @@
-//! Renames namespaces, so that the log of one cluster can be sent to a copy of its namespaces.
+//! Renames namespaces, so that one cluster's log can be replayed against copies of its namespaces.
 
 use std::{borrow::Cow, collections::BTreeMap};
 
 use kperf_sdk::Failure;
 
-/// Patterns with their replacements. The first pattern that matches counts.
+/// Patterns and their replacements. The first matching pattern wins.
 #[derive(Debug, Default)]
 pub(crate) struct Rename(Vec<(Pattern, Pattern)>);
 
-/// A name that may have one `*`, which stands for any text.
+/// A name with at most one `*`, which matches any text.
 #[derive(Debug)]
 struct Pattern {
     before: String,
@@ -27,7 +27,7 @@ impl Pattern {
         }
     }
 
-    /// The text that the `*` stands for in a name; `None` if the pattern does not match.
+    /// Returns the text that `*` matches in `name`, or `None` if the pattern does not match.
     fn find<'a>(&self, name: &'a str) -> Option<&'a str> {
         let rest = name.strip_prefix(&*self.before)?;
         match &self.after {
@@ -66,7 +66,7 @@ impl Rename {
         renamed.map_or(Cow::Borrowed(name), Cow::Owned)
     }
 
-    /// Renames a user or group, because service accounts have their namespace in their name.
+    /// Renames a user or group, because the names of service accounts contain their namespace.
     pub(crate) fn user(&self, name: &str) -> String {
         let beginnings = ["system:serviceaccount:", "system:serviceaccounts:"];
         let account = |before| Some((before, name.strip_prefix(before)?));

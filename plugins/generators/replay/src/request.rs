@@ -1,4 +1,4 @@
-//! Turns a recorded request into one that another server, or the same one later, can answer.
+//! Converts a recorded request into one that is valid for another server, or for the same server at a later time.
 
 use serde_json::Value;
 
@@ -13,26 +13,26 @@ pub(crate) struct Request {
     /// Path and query.
     pub(crate) uri: String,
     pub(crate) body: Vec<u8>,
-    /// True for a watch that begins now: the present resource version must be added to its query.
+    /// True for a watch that starts at the current resource version, which must still be added to its query.
     pub(crate) wants_revision: bool,
 }
 
-/// What all requests of one series have in common.
+/// The properties that all requests of one series share.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Shape {
     pub(crate) method: &'static str,
     /// `LIST`, `WATCH`, or the method.
     pub(crate) verb: &'static str,
-    /// The path, with placeholders for names.
+    /// The path, with placeholders for object and namespace names.
     pub(crate) path: String,
-    /// Media type of the body; empty without one.
+    /// Media type of the body; empty if there is no body.
     pub(crate) content_type: &'static str,
-    /// The user in whose name the request is sent; `None` = that of the credentials.
+    /// The user to impersonate; `None` means the user of the credentials.
     pub(crate) user: Option<User>,
 }
 
 impl Shape {
-    /// Path for all kinds that were not known at the start: they are measured together, by verb.
+    /// The path for shapes that were not known at the start. They are measured together, by verb.
     const OTHER: &str = "/:other";
 
     pub(crate) fn other(&self) -> Self {
@@ -79,7 +79,7 @@ const APPLY_PATCH: &str = "application/apply-patch+yaml";
 const STRATEGIC_PATCH: &str = "application/strategic-merge-patch+json";
 const MERGE_PATCH: &str = "application/merge-patch+json";
 
-/// API groups whose kinds accept updates without a resource version. The core group has no name.
+/// API groups whose kinds accept updates without a resource version. The core group's name is empty.
 const UNVERSIONED: [&str; 8] = [
     "",
     "apps",
@@ -91,7 +91,7 @@ const UNVERSIONED: [&str; 8] = [
     "rbac.authorization.k8s.io",
 ];
 
-/// The other API groups of Kubernetes itself. Groups of custom resources may end in `.k8s.io`, too.
+/// The remaining built-in API groups. They are listed because the groups of custom resources may also end in `.k8s.io`.
 const VERSIONED: [&str; 16] = [
     "admissionregistration.k8s.io",
     "apiextensions.k8s.io",
@@ -111,11 +111,11 @@ const VERSIONED: [&str; 16] = [
     "storagemigration.k8s.io",
 ];
 
-/// Fields of `metadata` that name objects and versions of the recorded server. The garbage collector deletes objects
-/// whose owners do not exist.
+/// Fields of `metadata` that refer to objects and versions on the recorded server. The garbage collector deletes
+/// objects whose owners do not exist.
 const OF_RECORDED_SERVER: [&str; 3] = ["resourceVersion", "uid", "ownerReferences"];
 
-/// Why a record is not sent again.
+/// The reason why a record is not replayed.
 pub(crate) type LeftOut = &'static str;
 
 pub(crate) const CONNECTIONS: LeftOut = "exec, attach, port-forward, proxy and followed logs";
@@ -178,12 +178,12 @@ impl Request {
             request.shape.content_type = match method {
                 "PATCH" if is_list => JSON_PATCH,
                 "PATCH" if query.contains("force=") => APPLY_PATCH,
-                // The log does not say which kind of patch it was. Built-in kinds accept strategic and merge patches,
-                // all others only merge patches.
+                // The log does not record the patch type. Built-in kinds accept strategic and merge patches; all other
+                // kinds accept only merge patches.
                 "PATCH" if is_builtin(place.group) => STRATEGIC_PATCH,
                 "PATCH" => MERGE_PATCH,
                 "PUT" if !UNVERSIONED.contains(&place.group) => {
-                    // The server refuses an update without the present resource version, but not a patch.
+                    // The server rejects an update without the current resource version, but accepts a patch.
                     request.shape.method = "PATCH";
                     request.shape.verb = "PATCH";
                     MERGE_PATCH
@@ -200,7 +200,7 @@ pub struct Place<'a> {
     pub group: &'a str,
     pub resource: &'a str,
     pub subresource: &'a str,
-    /// True if no object's name follows the resource.
+    /// True if the path has no object name after the resource.
     pub is_collection: bool,
     pub masked: String,
 }
@@ -222,7 +222,7 @@ impl<'a> Place<'a> {
             rest => ("", rest.to_vec()),
         };
         let Some((resource, rest)) = rest.split_first() else {
-            // Paths that are not about objects: `/readyz/etcd`, `/openapi/v3/…`, `/apis/apps/v1`.
+            // Non-resource paths: `/readyz/etcd`, `/openapi/v3/…`, `/apis/apps/v1`.
             let masked = match parts.as_slice() {
                 ["api" | "apis", ..] => path.trim_end_matches('/').to_owned(),
                 [first, _, ..] => format!("/{first}/:path"),
@@ -272,9 +272,9 @@ fn is_connection(place: &Place<'_>, query: &str) -> bool {
     }
 }
 
-/// Appends the query of a read, without page tokens and resource versions, which only the recorded server knows. The
-/// server's work stays the same: reading from its cache or from etcd, or a watch without the existing objects. True if the
-/// query needs the present resource version.
+/// Appends the query of a read request, without continue tokens and resource versions, which are only valid on the
+/// recorded server. The server does the same work as for the original: a read from the cache or from etcd, or a watch
+/// without initial events. Returns true if the query needs the current resource version.
 fn present(uri: &mut String, query: &str, is_watch: bool) -> bool {
     let value = |key: &str| {
         let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
@@ -284,8 +284,8 @@ fn present(uri: &mut String, query: &str, is_watch: bool) -> bool {
     };
     let is_past = value("resourceVersion").is_some_and(|version| !matches!(version, "" | "0"));
     let has_initial_events = value("sendInitialEvents").is_some();
-    // Pages and exact versions are read from etcd. If any version is good enough that is as new as a past one, the
-    // cache answers.
+    // Pages and exact versions are read from etcd. A request for any version not older than a past one is served from
+    // the cache.
     let from_cache = is_past
         && !is_watch
         && value("limit").is_none()
@@ -296,7 +296,7 @@ fn present(uri: &mut String, query: &str, is_watch: bool) -> bool {
             "" | "continue" => false,
             "resourceVersion" => !is_past,
             "resourceVersionMatch" => !is_past || has_initial_events,
-            // A watch ends when the recorded one did, not by this parameter.
+            // The replay ends a watch when the recorded watch ended, not through this parameter.
             "timeoutSeconds" => !is_watch,
             _ => true,
         }
@@ -311,8 +311,8 @@ fn present(uri: &mut String, query: &str, is_watch: bool) -> bool {
     is_watch && is_past && !has_initial_events
 }
 
-/// Removes from a body what was true only when it was recorded, and adapts it to the namespace where it goes. It may be
-/// an object, a patch, or the options of a deletion.
+/// Removes the fields that were only valid at recording time from a body, and applies namespace renames. The body may
+/// be an object, a patch or delete options.
 fn fresh(body: &str, is_namespace: bool, rename: &Rename) -> Vec<u8> {
     let Ok(mut object) = serde_json::from_str::<Value>(body) else {
         return body.into();

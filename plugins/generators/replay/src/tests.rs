@@ -2,7 +2,7 @@ use kperf_sdk::testing::{self, Opened};
 
 use super::*;
 
-/// An event as kube-apiserver writes it, with its start and duration in milliseconds.
+/// Returns an event as kube-apiserver writes it, with its start time and duration in milliseconds.
 fn event(start_ms: u64, took_ms: u64, verb: &str, uri: &str) -> String {
     let time = |ms: u64| {
         format!(
@@ -30,7 +30,7 @@ fn open(log: &str, more: Value) -> Result<Opened<Replay>, Failure> {
     testing::open(config)
 }
 
-/// All times and requests of a log. Each request is answered at once.
+/// Replays the whole log, responding to each request immediately. Returns the requests with their send times.
 fn all(opened: &Opened<Replay>) -> Vec<(u64, String)> {
     let (mut times, mut requests) = (Vec::new(), Vec::new());
     loop {
@@ -259,8 +259,8 @@ fn a_watch_that_is_older_than_the_log_begins_with_it() {
 
 #[test]
 fn a_long_log_is_read_while_it_is_sent() {
-    // Two seconds of a busy server, then lines that the beginning of the log lacks: other kinds, and the end of an
-    // early watch.
+    // Two seconds of a busy server, followed by lines beyond the initial read-ahead: new kinds of requests, and the end
+    // of an early watch.
     let busy = |n: u32| format!("{}.{:05} GET /readyz\n", n / 100_000, n % 100_000);
     let mut log: String = (0..220_000).map(busy).collect();
     log.push_str(

@@ -1,5 +1,5 @@
-//! The watches of a log. A server writes the line of a watch when it ends, minutes after its start, so they are looked for far
-//! ahead of the other requests. Lines without the word `watch` are skipped.
+//! Scans a log for watches. A server writes a watch's line when the watch ends, minutes after its start, so the scanner
+//! reads far ahead of the other requests. Lines without the word `watch` are skipped.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,26 +13,26 @@ use crate::{
     request::{Request, Shape},
 };
 
-/// How far to look ahead. Clients end a watch after five to ten minutes, and a thousand requests a second are about 700
-/// KB of log.
+/// How far to read ahead. Clients end a watch after five to ten minutes, and 1000 req/s produce about 700 KB of log per
+/// second.
 pub(crate) const AHEAD_BYTES: u64 = 512 << 20;
 /// Maximum number of watches in memory; each takes about half a kilobyte.
 const MOST: usize = 100_000;
 
-/// Start of a watch, and an id that distinguishes watches that started together.
+/// The start time of a watch, and an ID that distinguishes watches with the same start time.
 type Key = (u64, String);
 
 pub(crate) struct Watches {
     lines: Lines,
     word: Finder<'static>,
     known: BTreeMap<Key, Watch>,
-    /// Watches that were sent before the log showed their end.
+    /// Watches that were sent before their end appeared in the log.
     sent: BTreeSet<Key>,
-    /// Starts of the open watches of Cloud Logging, by their ids.
+    /// Start times of the open Cloud Logging watches, by ID.
     starts_ns: BTreeMap<String, u64>,
-    /// The latest time in the log so far.
+    /// The latest timestamp in the log so far.
     pub(crate) last_ns: u64,
-    /// Number of watches so far, used as id for those without one.
+    /// Number of watches so far, used as the ID of watches that have none.
     count: u64,
     is_read: bool,
 }
@@ -45,7 +45,8 @@ struct Watch {
 #[derive(Clone, Copy)]
 enum End {
     At(u64),
-    /// The log has not shown the end yet. If the client asked for a time limit, the server ends the watch then.
+    /// The end has not appeared in the log yet. If the client requested a timeout, the server ends the watch at that
+    /// time.
     Open(Option<u64>),
 }
 
@@ -63,7 +64,7 @@ impl Watches {
         })
     }
 
-    /// Reads on to `offset`, but at most this many lines.
+    /// Scans up to byte `offset`, reading at most `max_lines` lines.
     pub(crate) fn read(&mut self, rules: &Rules, offset: u64, lines: u64) -> Result<(), Failure> {
         for _ in 0..lines {
             if self.is_read || self.lines.bytes >= offset || self.known.len() >= MOST {
@@ -92,7 +93,7 @@ impl Watches {
                 id => id.to_owned(),
             };
             if record.is_of_gke {
-                // Each of a watch's two entries has only its own time. The end comes first if the log is newest first.
+                // Each of a watch's two entries has only its own timestamp. In a newest-first log, the end comes first.
                 if !record.is_open {
                     record.start_ns = self.starts_ns.remove(&id).unwrap_or(record.start_ns);
                 } else if let Some(ended) = self.known.remove(&(0, id.clone()))
@@ -137,13 +138,13 @@ impl Watches {
             .any(|watch| watch.request.wants_revision)
     }
 
-    /// Start of the first watch that is not older than `ns`.
+    /// Returns the start time of the first watch that starts at or after `ns`.
     pub(crate) fn first_since(&self, ns: u64) -> Option<u64> {
         let mut since = self.known.range((ns, String::new())..);
         since.next().map(|((start_ns, _), _)| *start_ns)
     }
 
-    /// The next watch, as if it had begun no earlier than `now_ns`.
+    /// Removes and returns the next watch, with its start time clamped to no earlier than `now_ns`.
     pub(crate) fn pop(&mut self, now_ns: u64) -> Option<Timed> {
         let (key, watch) = self.known.pop_first()?;
         let start_ns = key.0.max(now_ns);
@@ -164,7 +165,7 @@ impl Watches {
     }
 }
 
-/// When the client wanted the watch to end.
+/// Returns the time at which the client's `timeoutSeconds` expires.
 fn asked_end(record: &Record<'_>) -> Option<u64> {
     let (_, query) = record.uri.split_once('?')?;
     let mut pairs = query.split('&');

@@ -1,5 +1,6 @@
-//! Finds events inside other texts: after a node's name or a time, or in the records of a cloud provider's log, as objects
-//! or as texts. The body of a request may quote an event, which must never be sent: in doubt, events are left out.
+//! Extracts audit events that are embedded in other text: after a node name or a timestamp, or as objects or strings in
+//! a cloud provider's log records. A request body may quote an event, which must never be replayed, so ambiguous events
+//! are skipped.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -11,12 +12,12 @@ use serde_json::{Deserializer, value::RawValue};
 
 use crate::record::Record;
 
-/// The beginning of each event as kube-apiserver writes it.
+/// The prefix of every event as kube-apiserver writes it.
 const EVENT: &[u8] = br#"{"kind":"Event","#;
 static NEXT_EVENT: LazyLock<Finder<'static>> = LazyLock::new(|| Finder::new(EVENT));
-/// Each event has one of these keys: from kube-apiserver itself, from a row of Log Analytics, or from GKE.
+/// Every event has one of these keys, depending on whether it comes from kube-apiserver, Log Analytics or GKE.
 const KEYS: [&str; 3] = ["requestURI", "RequestUri", "protoPayload"];
-/// The keys under which an event has the bodies of its request and its answer.
+/// The keys that hold an event's request and response bodies.
 const BODIES: [&str; 5] = [
     "requestObject",
     "responseObject",
@@ -24,19 +25,20 @@ const BODIES: [&str; 5] = [
     "ResponseObject",
     "protoPayload",
 ];
-/// Shows an event that was cut before its key.
+/// Identifies an event that was truncated before its key.
 const API_GROUP: &str = "audit.k8s.io/";
-/// Levels of a record to look into. No known export has its events deeper.
+/// Maximum nesting depth to search in a record. No known export format nests its events deeper.
 const MAX_DEPTH: u32 = 8;
-/// How often a text may be read in vain. Without a limit, nested objects without an end would take quadratic time.
+/// Maximum number of unsuccessful parsing passes over a text. Without a limit, unterminated nested objects would take
+/// quadratic time.
 const MAX_PASSES: usize = 16;
 
-/// The events in a line.
+/// The events extracted from a line.
 #[derive(Default)]
 pub(crate) struct Events {
-    /// May be empty for a line that is readable as it stands.
+    /// The complete events. May be empty for a line that can be parsed as it is.
     pub(crate) whole: Vec<String>,
-    /// Number of events of which the line has only a part, or which may belong to the body of such an event.
+    /// Number of events that are truncated, or that may belong to the body of a truncated event.
     pub(crate) cut: usize,
 }
 
@@ -44,9 +46,9 @@ impl Events {
     pub(crate) fn of(line: &[u8]) -> Self {
         let mut events = Self::default();
         let may_wrap = match line.strip_prefix(EVENT) {
-            // In an array with one event on each line, a comma or a bracket follows.
+            // In an array with one event per line, a comma or a bracket follows the event.
             Some(rest) => NEXT_EVENT.find(rest).is_some() || !rest.trim_ascii_end().ends_with(b"}"),
-            // The JSON in a line of a trace is a body.
+            // Any JSON in a trace line is a request body.
             None => {
                 line.trim_ascii_start().starts_with(b"{")
                     || line.contains(&b'{') && Record::read(line).is_err()
@@ -56,7 +58,8 @@ impl Events {
             events.add_of_text(&String::from_utf8_lossy(line), MAX_DEPTH);
         }
         if events.whole.len() > 1 {
-            // Log shippers keep an event twice: as text, and parsed. Clients can choose ids, so an id alone is no proof.
+            // Log shippers store an event twice: as text and parsed. Clients can choose IDs, so an equal ID alone does
+            // not prove a duplicate.
             let mut seen = BTreeSet::new();
             events.whole.retain(|event| {
                 let Ok(Some(one)) = Record::read(event.as_bytes()) else {
@@ -73,7 +76,7 @@ impl Events {
         if depth == 0 || !text.contains('{') || !may_have_event(text) {
             return;
         }
-        // The text outside of whole values.
+        // The text outside complete JSON values.
         let mut skipped = String::new();
         let mut budget = MAX_PASSES.saturating_mul(text.len());
         let mut is_in_cut_record = false;
@@ -84,10 +87,10 @@ impl Events {
             skipped.push_str(before);
             rest = value;
             if !is_in_cut_record && has_compact_key(before) {
-                // The text begins in the middle of a record, so the values so far may belong to a body.
+                // The text starts in the middle of a record, so the values so far may belong to a body.
                 self.cut += self.whole.drain(certain..).count();
             } else if names_body(before) {
-                // A body begins, and its end is unknown.
+                // A body starts here, and its end is unknown.
             } else if let Some(field) = value
                 .strip_prefix('"')
                 .filter(|field| field.starts_with("{\"\""))
@@ -103,7 +106,8 @@ impl Events {
                         rest = value.get(values.byte_offset()..).unwrap_or_default();
                         continue;
                     }
-                    // A cut record may have whole events. After other text, it may be a piece of a body instead.
+                    // A truncated record may contain complete events. After other text, it may be part of a body
+                    // instead.
                     Some(Err(error))
                         if is_in_cut_record || depth == MAX_DEPTH && matches!(before, "" | "[") =>
                     {
@@ -117,7 +121,7 @@ impl Events {
                         rest = value.split_once('{').unwrap_or_default().1;
                         continue;
                     }
-                    // The damaged value itself must not be taken for the next record.
+                    // The damaged value itself must not be mistaken for the next record.
                     _ => before = "",
                 }
             }
@@ -139,7 +143,8 @@ impl Events {
                 let mut members: BTreeMap<String, &RawValue> =
                     serde_json::from_str(value).unwrap_or_default();
                 if KEYS.iter().any(|key| members.contains_key(*key)) {
-                    // Splunk has the event's text in `_raw`, which may be cut, and some or all of its fields beside it.
+                    // Splunk stores the event's text in `_raw`, which may be truncated, alongside some or all of its
+                    // fields.
                     let mut raw = Self::default();
                     if let Some(text) = members.get("_raw") {
                         raw.add_of_value(text.get(), depth - 1);
@@ -164,7 +169,7 @@ impl Events {
     }
 }
 
-/// Finds the lines whose JSON belongs to a body although only an earlier line says so.
+/// Detects lines whose JSON belongs to a body that was introduced on an earlier line.
 #[derive(Default)]
 pub(crate) struct BodyLines {
     least_indent: Option<usize>,
@@ -172,7 +177,7 @@ pub(crate) struct BodyLines {
 }
 
 impl BodyLines {
-    /// Must be called with each line, in order.
+    /// Returns true if the line is part of a body. Must be called for every line, in order.
     pub(crate) fn include(&mut self, line: &[u8]) -> bool {
         let indent = line.len() - line.trim_ascii_start().len();
         if self.least_indent.is_some_and(|least| indent >= least) {
@@ -183,7 +188,7 @@ impl BodyLines {
         self.least_indent = match line.trim_ascii() {
             // Indented JSON.
             [b'"', .., b'{' | b'['] if names_body() => Some(indent + 1),
-            // The header of a table with a column for bodies.
+            // The header of a table that has a column for bodies.
             _ if is_first && !line.contains(&b':') && names_body() => Some(0),
             _ => None,
         };
@@ -191,19 +196,21 @@ impl BodyLines {
     }
 }
 
-/// Place of the next object, or of the next string that begins with a brace; the text's length if there is none.
+/// Returns the offset of the next object, or of the next string that starts with a brace; the text's length if there is
+/// none.
 fn next_value(text: &str) -> usize {
     let start = text
         .as_bytes()
         .windows(2)
         .position(|pair| matches!(pair, b"\"{" | b"{\"" | b"{ " | b"{\n" | b"{\r" | b"{\t"));
     let start = start.unwrap_or(text.len());
-    // A quotation mark before an object's first key opens no string.
+    // A quotation mark before an object's first key does not open a string.
     let rest = text.get(start..).unwrap_or_default();
     start + usize::from(rest.starts_with("\"{\"") && !rest.starts_with("\"{\"\""))
 }
 
-/// Place of the next object that cannot be part of other JSON; the text's length if there is none. `before` precedes `text`.
+/// Returns the offset of the next object that cannot be nested in other JSON; the text's length if there is none.
+/// `before` precedes `text`.
 fn next_record(text: &str, before: &str) -> usize {
     let found = memmem::find_iter(text.as_bytes(), b"{\"").find(|at| {
         let (passed, object) = text.split_at(*at);
@@ -215,7 +222,7 @@ fn next_record(text: &str, before: &str) -> usize {
     found.unwrap_or(text.len())
 }
 
-/// True if the text begins with a brace and a key, and not with the end of a string like `"a{"`.
+/// Returns true if the text starts with a brace and a key, rather than with the end of a string such as `"a{"`.
 pub(crate) fn is_object(text: &[u8]) -> bool {
     matches!(
         text,
@@ -223,7 +230,7 @@ pub(crate) fn is_object(text: &[u8]) -> bool {
     )
 }
 
-/// True if the text has a key of JSON on one line. In indented JSON, a space follows each key.
+/// Returns true if the text contains a key of compact JSON. In indented JSON, a space follows each key.
 fn has_compact_key(text: &str) -> bool {
     text.split("\":")
         .skip(1)

@@ -1,4 +1,5 @@
-//! kperf's `watchList`: a watch that sends its initial events; it ends, as a success, at the bookmark that closes them.
+//! kperf's `watchList`: a watch that receives initial events, and completes successfully at the bookmark that ends
+//! them.
 
 use kperf_sdk::generator::prelude::*;
 use kube_requests::{

@@ -1,7 +1,8 @@
-//! Holds watches open, as controllers do: the more there are, the more work each change of an object is for the server.
+//! Holds watches open, as controllers do. The more watches there are, the more work each object change causes for the
+//! server.
 //!
-//! Each client keeps one watch open; when its time is over, it begins the next one. With `watchers`, there are so many watches
-//! beside the other requests of a load, such as the writes that they hear of.
+//! Each client holds one watch open, and starts the next one when that watch expires. With `watchers`, that many
+//! watches run concurrently with the load's other requests, such as the writes that they observe.
 
 use std::time::Duration;
 
@@ -12,14 +13,15 @@ use kube_requests::{
     template,
 };
 
-/// The host's longest time for a watch, which it ends with the load.
+/// The maximum watch duration that the host allows. The host closes watches when the load ends.
 const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
 
 struct Watch {
     template: TemplateId,
-    /// The first watches, if they differ from later ones, and how many of them are still to begin.
+    /// The template of the initial watches, if it differs from that of later ones, and how many of them have yet to
+    /// start.
     resumed: (TemplateId, u32),
-    /// Number of watches to begin; none = no limit.
+    /// Number of watches that have yet to start; `None` means unlimited.
     left: Option<u32>,
 }
 

@@ -1,22 +1,23 @@
-//! Judges whether limits held in one part of a run.
+//! Evaluates thresholds and metric expressions for one phase of a run.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
 use kperf_text::Amount;
 
 pub struct Judged {
-    /// A sentence for each limit that did not hold.
+    /// A message for each threshold that failed.
     pub missed: Vec<String>,
-    /// Values of the other expressions.
+    /// The values of the additional expressions.
     pub numbers: Vec<Option<f64>>,
-    /// The first limit that could not be measured.
+    /// The first threshold whose metric has no samples.
     pub not_measured: Option<String>,
-    /// Why the servers' own numbers are missing, if they are.
+    /// The reason why the server metrics could not be scraped, if they are missing.
     pub unread: Option<String>,
 }
 
 impl Judged {
-    /// Fails if a limit could not be measured although there was something to measure: no other rate would change that.
+    /// Fails if the metric of a threshold has no samples although the step produced some, because no other rate would
+    /// change that.
     pub fn check(&self, there_was_something: bool) -> Result<(), Failure> {
         match &self.not_measured {
             Some(limit) if there_was_something => {
@@ -29,7 +30,7 @@ impl Judged {
     }
 }
 
-/// Judges the limits for the part of the run named `part`, and evaluates the expressions in `more` there.
+/// Evaluates `thresholds` and the additional metric `expressions` for the phase named `phase`.
 pub fn judge(
     part: &str,
     limits: &[String],
@@ -44,7 +45,7 @@ pub fn judge(
         Err(failure) => Err(failure.clone()),
     };
     let (judged, unread) = match with_servers {
-        // The user may lack the right to read these numbers, or the server may be too busy to show them.
+        // The user may lack permission to read the server metrics, or the server may be too busy to serve them.
         Err(failure) if failure.code != "interrupted" => {
             (run::judge(part, &asked, None)?, Some(failure.message))
         }
@@ -68,19 +69,19 @@ pub fn judge(
     })
 }
 
-/// All numbers of the API servers since a reading; none if they cannot be read.
+/// Returns all server metrics since the start of `reading`, or an empty list if they cannot be scraped.
 pub fn measures(reading: &Result<servers::Reading, Failure>) -> Vec<servers::Measure> {
     let measures = reading.as_ref().ok().map(servers::Reading::measures);
     measures.and_then(Result::ok).unwrap_or_default()
 }
 
-/// The share of requests that failed.
+/// The expression for the ratio of failed requests.
 const FAILED: &str = "errors ratio";
 
-/// `response p99 < 1s` does not hold, it is 1.27s.
+/// Describes a failed threshold, for example: threshold `response p99 < 1s` failed (measured 1.27s).
 fn in_words(limit: &str, judged: &run::Judged, failed: f64) -> String {
     match (judged.measured, &*judged.unit) {
-        // Few requests succeeded, and only those have times.
+        // Only successful requests have a latency, and few succeeded.
         (Some(_), "seconds") if failed > 0.5 => format!(
             "`{limit}` does not hold, as {:.0} % of the requests failed",
             failed * 100.0
@@ -93,7 +94,7 @@ fn in_words(limit: &str, judged: &run::Judged, failed: f64) -> String {
     }
 }
 
-/// The number of a limit in its base unit; NaN if there is none.
+/// Returns the bound of a threshold in its base unit, or NaN if it cannot be parsed.
 fn number(limit: &str) -> f64 {
     let number = limit.rsplit(['<', '>', '=']).next().unwrap_or_default();
     let number = number.replace(' ', "");

@@ -1,4 +1,4 @@
-//! Finds out what slowed an API server down, from its own numbers and those of its clients.
+//! Identifies the bottleneck of an API server from its own metrics and from client-side metrics.
 
 pub mod judge;
 
@@ -6,36 +6,36 @@ use std::{fmt::Write as _, mem::discriminant};
 
 use kperf_sdk::benchmark::servers::Measure;
 
-/// A client thread has no time left if it uses or waits for this share of a core.
+/// A load generator thread is saturated if it uses or waits for this fraction of a core.
 const BUSY_THREAD: f64 = 0.9;
-/// Requests that leave at least this much too late, in seconds, show that this machine is too busy.
+/// A send lag of at least this many seconds indicates that the load generator is saturated.
 const LATE_SECONDS: f64 = 0.01;
-/// Lateness below this share of the response time does not explain a missed limit.
+/// A client-side delay below this fraction of the latency does not explain a failed threshold.
 const LATE_SHARE: f64 = 0.1;
-/// With fewer requests, the highest percentile is a single request, which may be late by accident.
+/// With fewer requests, the p99 send lag is a single sample, which may be an outlier.
 const TELLING_REQUESTS: f64 = 100.0;
-/// Shorter waits for an HTTP/2 stream explain nothing, in seconds.
+/// Shorter waits for an HTTP/2 stream are ignored, in seconds.
 const MIN_STREAM_WAIT: f64 = 0.001;
-/// A server is busy if it uses or waits for this share of all cores.
+/// A server is saturated if it uses or waits for this fraction of all cores.
 const BUSY_SERVER: f64 = 0.85;
-/// If there are too few cores, one in a hundred pieces of work waits at least this long for one, in seconds. On a calm
-/// server it is a thousandth of that.
+/// A p99 scheduling latency of at least this many seconds indicates too few cores. On an idle server it is a thousandth
+/// of this.
 const LONG_CORE_WAIT: f64 = 0.01;
-/// A CPU limit slows the server down if it is used up in this share of its periods.
+/// A CPU limit is the bottleneck if the server is throttled in this fraction of the periods.
 const THROTTLED_SHARE: f64 = 0.1;
-/// Queues, webhooks or etcd are the cause if they take this share of the response time.
+/// APF queues, webhooks or etcd are the bottleneck if they account for this fraction of the latency.
 const MOST_OF_THE_TIME: f64 = 0.5;
-/// The servers' histograms cannot tell shorter times apart, in seconds.
+/// The servers' histograms cannot resolve shorter durations, in seconds.
 const LEAST_SECONDS: f64 = 0.005;
-/// Bounds in the servers' histograms of webhooks are up to so many times the ones before: within that, the average is more
-/// exact.
+/// The largest ratio between adjacent bucket bounds in the servers' webhook histograms. Within this factor of the p99,
+/// the mean is the more accurate figure.
 const WEBHOOK_BUCKETS: f64 = 5.0;
-/// A smaller share of rejected requests may be an accident.
+/// A lower ratio of rejected requests is treated as noise.
 const REJECTED_SHARE: f64 = 0.001;
-/// If a lower rate held in spite of rejections, they must have grown by this factor to be the cause at a higher rate.
+/// If the baseline already had rejections, their ratio must grow by this factor to count as the cause.
 const GROWN: f64 = 2.0;
 
-/// Expressions that are evaluated for each step, in the order of [`Numbers::new`].
+/// The metric expressions that are evaluated for each step, in the order that [`Metrics::new`] expects.
 pub const MEASURED: [&str; 17] = [
     "response p99",
     "shard_cpu",
@@ -56,22 +56,22 @@ pub const MEASURED: [&str; 17] = [
     "server_restarted",
 ];
 
-/// The expression for [`Numbers::stream_wait`].
+/// The metric expression for [`Metrics::with_stream_wait`].
 pub const STREAM_WAIT: &str = "stream_wait_p99";
 
-/// Measurements of a step; `None` = not measured.
+/// The client-side and server-side metrics of a step. `None` means not measured.
 #[derive(Clone, Debug, Default)]
 pub struct Numbers {
     requests: f64,
-    /// The time that was too long: of an answer, or of the start of a pod.
+    /// The p99 latency to explain: the response latency or the pod startup latency.
     time_p99: Option<f64>,
     thread_cpu: Option<f64>,
-    /// How much too late requests were sent, in seconds.
+    /// The delay between the scheduled and the actual send time, in seconds.
     lag: Option<f64>,
     cores: Option<f64>,
     cores_used: Option<f64>,
-    /// Average number of the server's threads that were ready but had no core. Known only if the server runs on this
-    /// machine.
+    /// The average number of server threads that were runnable but waiting for a core. Known only if the server runs on
+    /// this machine.
     without_core: Option<f64>,
     core_wait_p99: Option<f64>,
     throttled: Option<f64>,
@@ -81,63 +81,64 @@ pub struct Numbers {
     etcd_cores_used: Option<f64>,
     etcd_without_core: Option<f64>,
     webhooks_p99: Option<f64>,
-    /// Number of API servers that were slowed down by a limit on their memory.
+    /// The number of API servers that were slowed down by their memory limit.
     short_of_memory: Option<f64>,
     restarted: Option<f64>,
-    /// The priority level that rejected most requests, or let them wait longest.
+    /// The APF priority level with the most rejections or the longest queue wait.
     priority_level: Option<String>,
-    /// The webhook that took most of the time.
+    /// The webhook that took the most time.
     webhook: Option<Webhook>,
-    /// The number of clients that the user chose, if all of them waited for answers.
+    /// The client count that the user fixed, if all those clients were waiting for responses.
     busy_clients: Option<u64>,
     stream_wait_p99: Option<f64>,
-    /// Why the server's own numbers are missing.
+    /// The reason why the server metrics could not be scraped.
     unread: Option<String>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Webhook {
-    /// Of one that converts custom resources, their definition.
+    /// The name of the webhook, or the name of the CRD for a conversion webhook.
     pub name: String,
     converts: bool,
-    /// Average time of a call, in seconds.
+    /// The mean latency of a call, in seconds.
     mean: Option<f64>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Cause {
-    /// This machine, so that the search says nothing about the server. True if the server runs on it, too.
+    /// The load generator was saturated, so the server's capacity is unknown. True if the server runs on the same
+    /// machine.
     Client(bool),
-    /// CPU time of an API server: cores in use, and all cores.
+    /// The API server's CPU was saturated. Contains the cores used and the total cores.
     ServerCpu(f64, f64),
-    /// CPU time of an API server that shares its cores with other processes: cores in use by the server, and all cores.
+    /// The API server competed with other processes for CPU. Contains the cores that it used and the total cores.
     SharedCores(f64, f64),
-    /// A limit on the server's CPU time, which was used up for this share of the time.
+    /// The API server's CPU limit. Contains the fraction of periods in which the server was throttled.
     Throttled(f64),
-    /// Too few cores, known only from how long work waits for one, in seconds.
+    /// Too few cores, inferred only from the scheduling latency. Contains that latency in seconds.
     CoreWait(f64),
-    /// The number of clients that the user chose.
+    /// All clients were busy. Contains the client count that the user fixed.
     Clients(u64),
     /// The load generator's connections: requests waited for an HTTP/2 stream, for this many seconds at p99.
     Streams(f64),
-    /// An API server that ended and began anew.
+    /// An API server restarted.
     Restart,
-    /// A limit on the memory of an API server, which then spends its time on collecting garbage.
+    /// An API server reached its memory limit and spent its time on garbage collection.
     Memory,
-    /// Webhooks: the seconds that they took, the one that took most, and the priority level in which others waited for the
-    /// seats of its requests.
+    /// Webhooks. Contains their p99 latency in seconds, the slowest webhook, and the priority level in which other
+    /// requests waited for the seats that its requests held.
     Webhooks(f64, Option<Webhook>, Option<String>),
-    /// API Priority and Fairness: the share of rejected requests, the seconds that others spent in queues, and the priority
-    /// level if its name is known.
+    /// API Priority and Fairness (APF). Contains the ratio of rejected requests, the p99 queue wait in seconds, and the
+    /// priority level if it is known.
     Fairness(f64, f64, Option<String>),
-    /// etcd: the seconds it takes, and whether it had to wait for a core most of the time.
+    /// etcd. Contains its p99 latency in seconds, and whether it spent more time waiting for a core than running.
     Etcd(f64, bool),
-    /// None of these causes, and what could not be measured.
+    /// None of the other causes. Describes the metrics that were missing, if any.
     Unknown(Option<String>),
 }
 
 impl Numbers {
-    /// Takes the values of [`MEASURED`] and the number of requests.
+    /// Creates the metrics from the values of [`METRIC_EXPRESSIONS`] and the number of requests.
     pub fn new(measured: &[Option<f64>], requests: f64) -> Self {
         let at = |index: usize| measured.get(index).copied().flatten();
         Self {
@@ -166,13 +167,13 @@ impl Numbers {
         }
     }
 
-    /// Adds why the server's own numbers are missing, if they are.
+    /// Sets the reason why the server metrics are missing, if they are.
     pub fn unread(mut self, why: Option<String>) -> Self {
         self.unread = why;
         self
     }
 
-    /// Adds names that causes have, from all numbers of the servers.
+    /// Sets the priority level and the webhook to blame, from the labels of the server metrics.
     pub fn named(mut self, measures: &[Measure]) -> Self {
         let largest = |name: &str| {
             let rows = measures.iter().filter(|one| one.name == name);
@@ -205,7 +206,7 @@ impl Numbers {
             };
             Some((time.value, webhook))
         });
-        // Many quick calls may take more time in all than the few slow ones for which requests wait.
+        // Many fast calls may add up to more time than the few slow calls that delay requests.
         let wait = self.webhooks_p99.unwrap_or(0.0);
         let is_slow = |one: &Webhook| one.mean.is_some_and(|mean| wait <= mean * WEBHOOK_BUCKETS);
         let slowest = webhooks.max_by(|(one_time, one), (other_time, other)| {
@@ -216,38 +217,39 @@ impl Numbers {
         self
     }
 
-    /// Adds how many requests of all clients the servers answered: rejections are counted over all of them.
+    /// Sets the number of requests that the servers handled for all clients, because rejections are counted across all
+    /// clients.
     #[must_use]
     pub fn among(mut self, requests: f64) -> Self {
         self.requests = self.requests.max(requests);
         self
     }
 
-    /// Adds the number of clients that the user chose, if all of them waited for answers.
+    /// Sets the client count that the user fixed, if all those clients were waiting for responses.
     pub fn busy_clients(mut self, clients: Option<u64>) -> Self {
         self.busy_clients = clients;
         self
     }
 
-    /// Adds the value of [`STREAM_WAIT`].
+    /// Sets the value of [`STREAM_WAIT`].
     pub fn stream_wait(mut self, seconds: Option<f64>) -> Self {
         self.stream_wait_p99 = seconds;
         self
     }
 
-    /// Adds how much too late this machine sent, unless a load has measured that.
+    /// Sets the send lag, for steps in which no load measured it.
     pub fn late(mut self, seconds: Option<f64>) -> Self {
         self.lag = seconds;
         self
     }
 
-    /// Adds the time that was too long, if it is not that of answers.
+    /// Overrides the latency to explain, for steps in which it is not the response latency.
     pub fn slow(mut self, seconds: Option<f64>) -> Self {
         self.time_p99 = seconds.or(self.time_p99);
         self
     }
 
-    /// True if any answer was timed.
+    /// Returns true if there is any latency sample.
     pub fn has_times(&self) -> bool {
         self.time_p99.is_some()
     }
@@ -256,10 +258,13 @@ impl Numbers {
         self.rejected.unwrap_or(0.0) / self.requests.max(1.0)
     }
 
-    /// The most likely cause. Causes nearer to the client come first, as they hide those behind them. A process without a
-    /// core delays everything else, so processors come before queues and etcd. So does one without memory, which uses up its
-    /// cores. Requests keep their seats while webhooks are asked, which makes others wait in queues. `held` is the step with the highest rate that
-    /// held.
+    /// Returns the most likely bottleneck. `baseline` is the step with the highest passing rate, or the period before
+    /// an incident.
+    ///
+    /// Causes closer to the client are checked first, because they mask those behind them. CPU starvation delays
+    /// everything else, so CPU is checked before APF queues and etcd. Memory is checked before CPU, because garbage
+    /// collection uses up the cores. Webhooks are checked before queues, because requests hold their APF seats during
+    /// webhook calls.
     pub fn cause(&self, held: &Self) -> Cause {
         let is_most = |seconds: Option<f64>| {
             seconds.zip(self.time_p99).is_some_and(|(part, whole)| {
@@ -330,7 +335,7 @@ impl Numbers {
         wait.map(Cause::CoreWait)
     }
 
-    /// Names the sources that would tell more.
+    /// Describes the missing server metrics that could have identified the cause.
     fn unseen(&self) -> Option<String> {
         if self.cores_used.is_none() {
             let why = self.unread.as_deref();
@@ -368,8 +373,8 @@ impl Numbers {
     }
 }
 
-/// Index of the try that best explains why a rate was missed: the last one with the most frequent cause. In a single try,
-/// this machine may have been late.
+/// Returns the index of the attempt that best explains why a rate failed: the last attempt with the most frequent
+/// cause. Any single attempt may be an outlier, for example because of send lag.
 pub fn most_telling(tries: &[&Numbers], held: &Numbers) -> Option<usize> {
     let causes = tries.iter().map(|one| discriminant(&one.cause(held)));
     let causes: Vec<_> = causes.collect();
@@ -379,7 +384,7 @@ pub fn most_telling(tries: &[&Numbers], held: &Numbers) -> Option<usize> {
 }
 
 impl Cause {
-    /// The cause in words that can follow a colon.
+    /// Describes the cause as a phrase that can follow a colon.
     pub fn sentence(&self) -> String {
         match self {
             Self::Client(false) => {

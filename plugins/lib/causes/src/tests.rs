@@ -2,13 +2,13 @@ use kperf_sdk::benchmark::prelude::Label;
 
 use super::*;
 
-/// A step that misses a limit of a second although the server shows all its numbers and is idle.
+/// A step that fails a 1 s threshold although the server is idle and reports all its metrics.
 fn calm() -> Numbers {
     Numbers {
         requests: 1000.0,
         time_p99: Some(1.2),
         thread_cpu: Some(0.5),
-        // Requests were 20 ms late, which does not explain a second.
+        // A send lag of 20 ms does not explain a latency of over a second.
         lag: Some(0.02),
         cores: Some(2.0),
         cores_used: Some(0.5),
@@ -90,7 +90,7 @@ fn each_cause_is_named_by_its_numbers() {
             },
             Cause::Fairness(0.03, 0.8, None),
         ),
-        // Requests in webhooks hold the seats for which others wait.
+        // Requests in webhook calls hold the APF seats that other requests wait for.
         (
             Numbers {
                 webhooks_p99: Some(0.7),
@@ -131,7 +131,7 @@ fn each_cause_is_named_by_its_numbers() {
             },
             Cause::Etcd(0.7, true),
         ),
-        // This is the lowest bucket of the histogram: the true time may be much shorter.
+        // This is the lowest bucket of the histogram, so the true latency may be much lower.
         (
             Numbers {
                 time_p99: Some(0.006),
@@ -287,7 +287,7 @@ fn a_client_that_waits_for_a_core_is_busy() {
     (measured[1], measured[2]) = (Some(0.5), Some(0.45));
     let numbers = Numbers::new(&measured, 1000.0);
     assert_eq!(numbers.cause(&Numbers::default()), Cause::Client(false));
-    // Half a second late: with many requests that is no accident.
+    // A send lag of half a second is significant only with enough requests.
     (measured[1], measured[3]) = (None, Some(0.5));
     let is_late = |requests| {
         let numbers = Numbers::new(&measured, requests);

@@ -30,7 +30,8 @@ pub struct Benchmark {
 }
 
 impl Benchmark {
-    /// The benchmark `B`, under a name in the manifest's `package.metadata.kperf.plugins`, which also has the summary.
+    /// Registers the benchmark `B` under a name from the manifest's `package.metadata.kperf.plugins`, which also holds
+    /// the summary.
     #[must_use]
     pub const fn new<B: benchmark::Benchmark>(name: &'static str) -> Self {
         Self {

@@ -1,7 +1,7 @@
-//! Several plugins in one component. They have most of their code in common, which is then built and stored only once.
+//! Packs several plugins into one component, so that the code they share is built and stored only once.
 //!
-//! Users see a component for each plugin: `plugins/bundle` hands out the same bytes every time, with the name and
-//! summary of one plugin written into them. As cargo builds it, without a name, the component is its first plugin.
+//! Users see one component per plugin: `plugins/bundle` returns the same bytes for each, patched with that plugin's
+//! name and summary. The unpatched component, as cargo builds it, acts as its first plugin.
 
 pub mod benchmark;
 mod name;
@@ -25,14 +25,14 @@ static TEXT: [u8; MARK.len() + TEXT_BYTES] = {
     bytes
 };
 
-/// The name and summary that were written into this component.
+/// Returns the name and summary that were patched into this component.
 fn written() -> Option<(&'static str, &'static str)> {
-    // `black_box` keeps the compiler from taking the text for a constant.
+    // `black_box` prevents the compiler from treating the slot as a constant.
     let text = black_box(&TEXT).get(MARK.len()..)?;
     std::str::from_utf8(text).ok()?.trim_end().split_once('\n')
 }
 
-/// The plugin whose name was written into this component, else the first one.
+/// Returns the plugin whose name was patched into this component, or else the first plugin.
 fn chosen<P>(plugins: &'static [P], name_of: impl Fn(&P) -> &str) -> &'static P {
     let is_meant = |plugin: &&P| written().is_some_and(|(name, _)| name == name_of(plugin));
     plugins.iter().find(is_meant).unwrap_or(&plugins[0])

@@ -1,7 +1,8 @@
-//! The place in a component of several plugins for the name of the chosen one. `plugins/bundle` reads this file, too.
+//! The slot in a multi-plugin component that holds the selected plugin's name. `plugins/bundle` also includes this
+//! file.
 
-/// Precedes the name, so that its place can be found in the component.
+/// Marker that precedes the name, so that the slot can be located in the component.
 pub(crate) const MARK: &[u8] = b"this component is the plugin ";
 
-/// Space for the plugin's name, a line feed and its summary, filled up with spaces.
+/// Size of the slot: the plugin's name, a line feed and its summary, padded with spaces.
 pub(crate) const TEXT_BYTES: usize = 256;

@@ -1,4 +1,4 @@
-//! Several measuring programs, or several ways to use one, in one component.
+//! Several measurement tools, or several modes of one tool, in one component.
 
 use std::marker::PhantomData;
 
@@ -30,7 +30,8 @@ pub struct Tool {
 }
 
 impl Tool {
-    /// The tool `T`, under a name in the manifest's `package.metadata.kperf.plugins`, which also has the summary.
+    /// Registers the tool `T` under a name from the manifest's `package.metadata.kperf.plugins`, which also holds the
+    /// summary.
     #[must_use]
     pub const fn new<T: tool::Tool>(name: &'static str) -> Self {
         Self {

@@ -1,8 +1,8 @@
-//! A parsed template.
+//! The syntax tree of a parsed template.
 
 use serde_json::Value;
 
-/// One step of a template's output.
+/// A piece of literal text, an action or a control structure.
 #[derive(Clone, Debug)]
 pub(crate) enum Node {
     Text(String),
@@ -20,7 +20,7 @@ pub(crate) enum Node {
     Continue,
 }
 
-/// `{{if pipe}} body {{else}} otherwise {{end}}`; `range` and `with` have the same form.
+/// `{{if pipe}} body {{else}} else_body {{end}}`; `range` and `with` have the same form.
 #[derive(Clone, Debug)]
 pub(crate) struct Branch {
     pub(crate) at: usize,
@@ -33,7 +33,7 @@ pub(crate) struct Branch {
 #[derive(Clone, Debug)]
 pub(crate) struct Pipe {
     pub(crate) at: usize,
-    /// The pipeline as written, for notes about missing values.
+    /// The pipeline as written, for reporting missing values.
     pub(crate) source: String,
     /// Names of the declared or assigned variables, with the `$`.
     pub(crate) variables: Vec<String>,

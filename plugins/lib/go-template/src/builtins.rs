@@ -1,4 +1,4 @@
-//! The functions that every template has.
+//! Built-in functions, which are available in every template.
 
 use std::borrow::{Borrow, Cow};
 use std::cmp::Ordering;
@@ -10,7 +10,7 @@ use crate::print::{TooLong, print};
 use crate::printf::printf;
 use crate::truth::{equal, integer, is_true, order, type_name};
 
-/// The interpreter evaluates `and` and `or`, not [`call`]: they do not evaluate all their arguments.
+/// `and` and `or` short-circuit, so the interpreter evaluates them itself instead of using [`call`].
 const BUILTINS: [(&str, Arity); 17] = [
     ("and", Arity::at_least(1)),
     ("eq", Arity::at_least(1)),
@@ -42,7 +42,8 @@ pub(crate) fn arity(name: &str) -> Option<Arity> {
         .map(|(_, arity)| *arity)
 }
 
-/// Calls a built-in function with the right number of arguments. Texts that it makes are no longer than `max_bytes`.
+/// Calls a built-in function. The number of arguments must already have been checked. String results are limited to
+/// `max_bytes`.
 pub(crate) fn call(name: &str, arguments: &[&Value], max_bytes: usize) -> Result<Value, String> {
     let too_long = |TooLong| format!("text longer than {max_bytes} bytes");
     match (name, arguments) {
@@ -106,7 +107,7 @@ fn at_most(left: &Value, right: &Value) -> Result<bool, String> {
     ))
 }
 
-/// Go's `fmt.Sprint`: a space between operands of which neither is a string.
+/// Go's `fmt.Sprint`: adds a space between two operands if neither is a string.
 fn print_all(values: &[impl Borrow<Value>], max_bytes: usize) -> Result<String, TooLong> {
     let mut out = String::new();
     let mut before: Option<&Value> = None;
@@ -121,7 +122,7 @@ fn print_all(values: &[impl Borrow<Value>], max_bytes: usize) -> Result<String, 
     Ok(out)
 }
 
-/// Replaces nil by the text that Go's escaping functions get for it.
+/// Replaces nil with `<no value>`, the text that Go's escaping functions receive for it.
 fn with_no_value<'v>(values: &[&'v Value]) -> Vec<Cow<'v, Value>> {
     values
         .iter()
@@ -142,7 +143,7 @@ fn length(value: &Value) -> Result<usize, String> {
     }
 }
 
-/// Checks an index into something of this `length`. With `to_end`, it may be the end itself.
+/// Validates an index into a sequence of `length` elements. With `allow_end`, the index may equal `length`.
 fn position(index: &Value, length: usize, to_end: bool) -> Result<usize, String> {
     let Some(number) = integer(index) else {
         return Err(match index {
@@ -245,7 +246,7 @@ fn escape_query(text: &str) -> String {
     escape(text, "-_.~", "+")
 }
 
-/// Escapes a part of an address, except letters, digits and the characters in `kept`.
+/// Percent-encodes a URL component, except letters, digits and the characters in `unreserved`.
 pub(crate) fn escape(text: &str, kept: &str, blank: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for byte in text.bytes() {

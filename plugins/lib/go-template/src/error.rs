@@ -1,17 +1,17 @@
-//! What is wrong with a template, and where.
+//! Template errors and their source positions.
 
 use std::fmt;
 
-/// Why a template cannot be parsed or rendered: `density.yaml:3:14: function "foo" not defined`.
+/// An error from parsing or rendering a template: `density.yaml:3:14: function "foo" not defined`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TemplateError {
     /// The name that the template was given when it was parsed.
     pub name: String,
-    /// Line, counted from 1.
+    /// Line number, starting at 1.
     pub line: usize,
-    /// Column, counted from 1 in characters.
+    /// Column in characters, starting at 1.
     pub column: usize,
-    /// What is wrong, in one sentence.
+    /// A one-sentence description of the error.
     pub message: String,
 }
 
@@ -29,11 +29,11 @@ impl fmt::Display for TemplateError {
 
 impl std::error::Error for TemplateError {}
 
-/// An error whose place is an offset into the text, not yet a line and a column.
+/// An error whose position is a byte offset that has not yet been converted to a line and column.
 #[derive(Debug)]
 pub(crate) struct Located {
     pub(crate) at_byte: usize,
-    /// Index of the template's text to which the offset belongs; `None` = the first.
+    /// Index of the source that the offset refers to; `None` means the main source.
     pub(crate) source: Option<usize>,
     pub(crate) message: String,
 }
@@ -47,7 +47,7 @@ impl Located {
         }
     }
 
-    /// Sets the text unless it is set: the innermost one counts.
+    /// Sets the source index unless it is already set, so that the innermost template call wins.
     pub(crate) fn of_source(mut self, source: usize) -> Self {
         self.source.get_or_insert(source);
         self
@@ -64,7 +64,7 @@ impl Located {
     }
 }
 
-/// Line and column of an offset, both counted from 1. An offset past the end counts as the end.
+/// Converts a byte offset to a line and column, both starting at 1. An offset past the end is treated as the end.
 pub(crate) fn line_and_column(text: &str, at_byte: usize) -> (usize, usize) {
     let before = text
         .char_indices()

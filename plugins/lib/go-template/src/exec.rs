@@ -16,10 +16,10 @@ use crate::{MissingKey, RenderOptions, Template};
 
 type Result<T> = std::result::Result<T, Located>;
 
-/// Expressions that were printed without a value, by the index of their text and the offset there.
+/// Expressions that were printed without a value, keyed by source index and byte offset.
 type Missing = BTreeMap<(usize, usize), String>;
 
-/// The name under which `.` is kept among the variables.
+/// The name under which `.` is stored on the variable stack.
 const DOT: &str = ".";
 
 /// Renders a template. Returns the output, and the expressions that had no value.
@@ -43,12 +43,12 @@ pub(crate) fn execute(
     Ok((run.out, run.missing))
 }
 
-/// A value: a part of the data, or made by the template.
+/// A value during evaluation: borrowed from the input data, or computed by the template.
 #[derive(Clone)]
 enum Item<'d> {
     Borrowed(&'d Value),
     Made(Rc<Value>),
-    /// The value of a key that the data lacks.
+    /// The value of a key that is missing from the data.
     Missing,
 }
 
@@ -73,7 +73,7 @@ impl<'d> Item<'d> {
         }
     }
 
-    /// The part of a value that `pick` finds. It is copied unless it belongs to the data.
+    /// Returns the nested value that `select` finds. It is cloned unless it is borrowed from the input data.
     fn part(&self, pick: impl Fn(&Value) -> Option<&Value>) -> Option<Self> {
         match self {
             Self::Borrowed(value) => pick(value).map(Item::Borrowed),
@@ -83,7 +83,7 @@ impl<'d> Item<'d> {
     }
 }
 
-/// How rendering goes on after a node.
+/// Control flow after a node.
 #[derive(PartialEq, Eq)]
 enum Flow {
     Next,
@@ -95,9 +95,9 @@ struct Run<'t, 'd> {
     template: &'t Template,
     options: &'t RenderOptions,
     out: String,
-    /// Variables with their values; those of the innermost block come last.
+    /// The variable stack; variables of the innermost block come last.
     variables: Vec<(&'t str, Item<'d>)>,
-    /// Index of the template's text that is being rendered.
+    /// Index of the source that is being rendered.
     source: usize,
     depth: usize,
     steps: u64,
@@ -136,7 +136,7 @@ impl<'t, 'd> Run<'t, 'd> {
             let flow = match node {
                 Node::Text(text) => {
                     self.out.push_str(text);
-                    // Text has no offset of its own, so an error about the output's length names the beginning.
+                    // Text nodes have no offset, so an output size error points at the start of the template.
                     self.check_output(0)?;
                     Flow::Next
                 }
@@ -175,7 +175,7 @@ impl<'t, 'd> Run<'t, 'd> {
             return self.check_output(pipe.at);
         }
         let max_bytes = self.options.max_output_bytes;
-        // If the value was too long to print, the next line reports it.
+        // If the value was too long to print, `check_output` reports the error.
         let _ = print(&mut self.out, value.value(), max_bytes);
         self.check_output(pipe.at)
     }
@@ -266,7 +266,7 @@ impl<'t, 'd> Run<'t, 'd> {
         Ok(flow)
     }
 
-    /// Runs one round of a loop. Returns false after a `break`.
+    /// Runs one loop iteration. Returns false after a `break`.
     fn round(
         &mut self,
         branch: &'t Branch,
@@ -330,8 +330,8 @@ impl<'t, 'd> Run<'t, 'd> {
         variable.map(|(_, value)| value)
     }
 
-    /// Stores a changed mapping where an operand found it, and in every variable that holds the same one, because Go's
-    /// mappings are shared.
+    /// Writes a mutated map back to the variable or field that `operand` refers to, and to every variable that holds
+    /// the same value, because Go maps are references.
     fn change(&mut self, operand: &Operand, changed: &Value) {
         let (name, path) = match &operand.term {
             Term::Dot => (DOT, [].as_slice()),

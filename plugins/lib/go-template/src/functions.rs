@@ -14,10 +14,10 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-/// A function of a template; `Err` says what is wrong with the arguments.
+/// A template function; `Err` describes what is wrong with the arguments.
 pub type Function = dyn Fn(&[Value]) -> Result<Value, String> + Send + Sync;
 
-/// Reads a file that a template names; `Err` says why it cannot be read.
+/// Reads a file that a template refers to; `Err` is the reason why it cannot be read.
 pub type ReadFile = dyn Fn(&str) -> Result<String, String> + Send + Sync;
 
 /// Number of arguments that a function takes.
@@ -44,7 +44,7 @@ impl Arity {
         }
     }
 
-    /// Checks a number of arguments. The error is worded like Go's.
+    /// Checks the number of arguments. The error messages match Go's.
     pub(crate) fn check(self, name: &str, count: usize) -> Result<(), String> {
         let Self { min, max } = self;
         if (min..=max).contains(&count) {
@@ -65,18 +65,18 @@ impl Arity {
     }
 }
 
-/// Functions by name. A clone shares the functions, and any state that they have.
+/// A set of functions, by name. Clones share the functions and their state.
 #[derive(Clone, Default)]
 pub struct Functions {
     by_name: BTreeMap<String, (Arity, Arc<Function>)>,
-    /// Functions whose result also replaces their first argument in the variable or field that it came from.
+    /// Functions that mutate their first argument: the result is written back to the variable or field that was passed.
     changing: &'static [&'static str],
-    /// Functions of Go that are not supported here, each with the reason.
+    /// Functions that exist in Go but are not supported here, each with the reason.
     refused: &'static [(&'static str, &'static str)],
 }
 
 impl Functions {
-    /// Makes an empty set, which leaves only the built-in functions.
+    /// Creates an empty set, so that only the built-in functions are available.
     pub fn new() -> Self {
         Self::default()
     }

@@ -45,7 +45,7 @@ struct Lexer<'t> {
     tokens: Vec<Token<'t>>,
 }
 
-/// The tokens of `text`, the last of which is [`Kind::End`].
+/// Tokenises `text`. The last token is always [`TokenKind::End`].
 pub(crate) fn lex(text: &str) -> Result<Vec<Token<'_>>, Located> {
     let mut lexer = Lexer {
         text,
@@ -68,13 +68,13 @@ fn is_word(character: char) -> bool {
     character == '_' || character.is_alphanumeric()
 }
 
-/// True for `{{- `, which removes the space before it.
+/// Returns true if `rest`, the text after `{{`, starts with the trim marker `- `, which removes preceding whitespace.
 fn opens_trimmed(rest: &str) -> bool {
     rest.strip_prefix('-')
         .is_some_and(|rest| rest.starts_with(is_space))
 }
 
-/// Length of a closing delimiter, and whether it removes the space after it.
+/// If `rest` starts with a closing delimiter, returns its length and whether it trims the following whitespace.
 fn closing(rest: &str) -> Option<(usize, bool)> {
     if rest.starts_with(CLOSE) {
         return Some((CLOSE.len(), false));
@@ -109,7 +109,7 @@ impl<'t> Lexer<'t> {
         });
     }
 
-    /// Skips text up to the next action. Returns false at the end of the template.
+    /// Emits the literal text up to the next action. Returns false at the end of the template.
     fn text_until_action(&mut self, mut trim: bool) -> Result<bool, Located> {
         loop {
             if trim {
@@ -160,7 +160,8 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    /// Reads the tokens of an action, including the closing delimiter. Returns true if that removes the space after it.
+    /// Reads the tokens of an action, including the closing delimiter. Returns true if the delimiter trims the
+    /// following whitespace.
     fn action(&mut self) -> Result<bool, Located> {
         let opened = self.at;
         loop {
@@ -226,7 +227,7 @@ impl<'t> Lexer<'t> {
         }
     }
 
-    /// Reads letters and digits. Only certain characters may follow a word.
+    /// Reads letters and digits, and checks that the next character may terminate a word.
     fn word(&mut self, from: usize) -> Result<(), Located> {
         while self.peek().is_some_and(is_word) {
             self.next();
@@ -267,7 +268,7 @@ impl<'t> Lexer<'t> {
         })
     }
 
-    /// Reads anything that looks like a number. Its value is checked later.
+    /// Reads anything that looks like a number. The parser validates it later.
     fn number(&mut self, from: usize) -> Result<Kind, Located> {
         let mut before = self.text.get(from..self.at).and_then(|t| t.chars().next());
         let hexadecimal = {

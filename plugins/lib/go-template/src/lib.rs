@@ -1,8 +1,8 @@
-//! Go's `text/template`, as far as the templates of Kubernetes workloads use it.
+//! The subset of Go's `text/template` that Kubernetes workload templates use.
 //!
-//! Input: a template's text and a value. Output: text, or an error that names the template, line and column.
-//! Nothing is escaped. Rendering does no I/O and ends however hostile the template: depth, work and output are
-//! bounded by [`RenderOptions`].
+//! Takes template source and a data value, and returns the rendered text or an error with the template name, line and
+//! column. Output is not escaped. Rendering does no I/O and terminates even for hostile templates: [`RenderOptions`]
+//! limits the nesting depth, the number of steps and the output size.
 //!
 //! ```
 //! use go_template::{Functions, RenderOptions, Template};
@@ -14,10 +14,16 @@
 //! # Ok::<(), go_template::TemplateError>(())
 //! ```
 //!
-//! What differs from Go, on purpose: values are JSON, so a number is an `int` or a `float64` and nothing else, moments and
-//! versions are texts that know their parts, and what a function changes is seen by the variables that hold the same whole
-//! mapping, not by those that hold a part of it; complex numbers, hexadecimal floats, `call` and `js` are missing, and `printf`
-//! has no `*`, no `[n]` and no `%#v`. A comparison of an integer with a float is an error, as in Go.
+//! Intentional differences from Go:
+//!
+//! - Values are JSON, so every number is an `int` or a `float64`.
+//! - Times and semantic versions are strings that support field access.
+//! - When a function mutates a map, variables that hold the whole map see the change; variables that hold a part of it
+//!   do not.
+//! - Complex numbers, hexadecimal floats, `call` and `js` are not supported.
+//! - `printf` does not support `*`, `[n]` or `%#v`.
+//!
+//! As in Go, comparing an integer with a float is an error.
 
 mod ast;
 mod builtins;
@@ -38,7 +44,7 @@ use serde_json::Value;
 pub use error::TemplateError;
 pub use functions::{Arity, Functions};
 
-/// What to do about a key that the data lacks.
+/// How to handle a key that is missing from the data.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum MissingKey {
     /// Print `<no value>`, as Go does by default.
@@ -46,22 +52,23 @@ pub enum MissingKey {
     NoValue,
     /// Print nothing, like Go's `html/template` and therefore KubeVirt's load generator.
     Empty,
-    /// Print `<no value>`, and note every use of the key but a question about its value, such as `{{if .key}}`.
+    /// Print `<no value>`, and report every use of the key except tests of its value, such as `{{if .key}}`.
     Noted,
-    /// Fail with an error that names the key, like Go's `missingkey=error`. That happens wherever the key is used, even
-    /// in `{{if .key}}`.
+    /// Fail with an error that names the key, like Go's `missingkey=error`. Any use of the key fails, even
+    /// `{{if .key}}`.
     Error,
 }
 
-/// How to render, and limits for it.
+/// Rendering options and resource limits.
 #[derive(Clone, Debug)]
 pub struct RenderOptions {
     pub missing_key: MissingKey,
-    /// Maximum size of the output, and of any text that a function makes, in bytes.
+    /// Maximum size in bytes of the output, and of any string that a function returns.
     pub max_output_bytes: usize,
-    /// Maximum number of actions and rounds of loops in all. Every 16 bytes that a function returns count as one, too.
+    /// Maximum total number of actions and loop iterations. Every 16 bytes that a function returns also count as one
+    /// step.
     pub max_steps: u64,
-    /// Maximum depth of blocks, parentheses and calls of templates. Above 200, the stack may be too small.
+    /// Maximum nesting depth of blocks, parentheses and template calls. Values above 200 may overflow the stack.
     pub max_depth: usize,
 }
 
@@ -76,14 +83,14 @@ impl Default for RenderOptions {
     }
 }
 
-/// A key that the data lacks, at a place where the template prints it.
+/// A missing key, and the position at which the template prints it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct MissingValue {
-    /// Name of the text that prints the key: the template's own, or that of a file whose blocks it calls.
+    /// Name of the source that prints the key: the main template, or a file whose blocks it calls.
     pub source: String,
-    /// Line, counted from 1.
+    /// Line number, starting at 1.
     pub line: usize,
-    /// Column, counted from 1 in characters.
+    /// Column in characters, starting at 1.
     pub column: usize,
     /// The expression as written in the template: `.containerImg`.
     pub expression: String,
@@ -93,14 +100,15 @@ pub struct MissingValue {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rendered {
     pub text: String,
-    /// Expressions that were printed, or with [`MissingKey::Noted`] used, without a value, each place once, in the order of the template.
+    /// Expressions that had no value when printed (with [`MissingKey::Report`], when used). Each position is listed
+    /// once, in template order.
     pub missing: Vec<MissingValue>,
 }
 
 /// A parsed template, which can be rendered any number of times.
 #[derive(Clone, Debug)]
 pub struct Template {
-    /// The template's own text, and those that [`Template::define`] added.
+    /// The main source, followed by the sources added with [`Template::define`].
     sources: Vec<Source>,
     root: Vec<ast::Node>,
     /// The blocks of `{{define}}` and `{{block}}`, by name.
@@ -120,12 +128,12 @@ struct Source {
 #[derive(Clone, Debug)]
 struct Definition {
     body: Vec<ast::Node>,
-    /// Index of the template's text that defines the block.
+    /// Index of the source that defines the block.
     source: usize,
 }
 
 impl Template {
-    /// Parses a template. `name` appears in errors, and is usually that of the file.
+    /// Parses a template. `name` appears in errors, and is usually the file name.
     pub fn parse(name: &str, text: &str, functions: &Functions) -> Result<Self, TemplateError> {
         let mut template = Self {
             sources: Vec::new(),
@@ -140,8 +148,8 @@ impl Template {
         Ok(template)
     }
 
-    /// Adds the blocks of another text, and the text itself as a block with its name, like Go's `ParseFiles`. They replace
-    /// blocks of the same name.
+    /// Adds the blocks of another source, and the source itself as a block called `name`, like Go's `ParseFiles`.
+    /// Existing blocks with the same names are replaced.
     pub fn define(&mut self, name: &str, text: &str) -> Result<(), TemplateError> {
         let source = self.sources.len();
         let body = self.add(name, text)?;
@@ -181,15 +189,15 @@ impl Template {
         self.sources.first().map_or("", |own| &own.name)
     }
 
-    /// Variables that the template may read: `Nodes` for `.Nodes` and `$.Nodes`, and any of `given` whose name is in
-    /// quotes, as in `index . "Nodes"`. Within `range` and `with`, `.` is another value, and its fields are included here,
-    /// too.
+    /// Returns the variables that the template may read: `Nodes` for `.Nodes` and `$.Nodes`, and any of `candidates`
+    /// that appears as a string literal, as in `index . "Nodes"`. Inside `range` and `with`, `.` is a different value;
+    /// its fields are included too.
     pub fn variables<'t>(&'t self, given: impl Iterator<Item = &'t String>) -> BTreeSet<String> {
         let named = given.filter(|name| self.texts.contains(*name));
         self.keys.iter().chain(named).cloned().collect()
     }
 
-    /// True if a word stands in an action of the template, be it in a comment.
+    /// Returns true if `word` appears in any action of the template, including comments.
     pub fn contains(&self, word: &str) -> bool {
         let sources = self.sources.iter();
         let mut actions = sources.flat_map(|source| source.text.split("{{").skip(1));
@@ -199,8 +207,8 @@ impl Template {
         })
     }
 
-    /// Expressions that compute the name of a variable of the environment, as in `env (printf "%s_URL" .name)`. A caller
-    /// that looks for names in the text does not find it.
+    /// Returns the expressions that compute the name of an environment variable, as in `env (printf "%s_URL" .name)`. A
+    /// caller cannot find such names by searching the source.
     pub fn computed_names(&self) -> &[MissingValue] {
         &self.computed
     }

@@ -1,8 +1,8 @@
-//! Reads Go's literals: integers in four bases, floats, characters, strings.
+//! Parses Go literals: integers in four bases, floats, characters and strings.
 
 use serde_json::{Number, Value};
 
-/// The value of a number. It is an integer unless it has a point or an exponent.
+/// Parses a number. The result is an integer unless the literal has a decimal point or an exponent.
 pub(crate) fn number(text: &str) -> Result<Value, String> {
     let bad = || format!("bad number syntax: {text:?}");
     let (negative, digits) = match text.as_bytes().first() {
@@ -61,7 +61,7 @@ pub(crate) fn number(text: &str) -> Result<Value, String> {
         .ok_or_else(|| format!("{text} overflows int"))
 }
 
-/// True if each `_` is between digits, or after the prefix of a base.
+/// Returns true if every `_` is between digits or follows a base prefix.
 fn underscores_separate(digits: &str) -> bool {
     !digits.starts_with('_')
         && !digits.ends_with('_')
@@ -70,7 +70,7 @@ fn underscores_separate(digits: &str) -> bool {
         && !digits.contains("._")
 }
 
-/// The text of `"…"`.
+/// Parses a double-quoted string literal.
 pub(crate) fn quoted(token: &str) -> Result<String, String> {
     let inner = token
         .strip_prefix('"')
@@ -79,12 +79,12 @@ pub(crate) fn quoted(token: &str) -> Result<String, String> {
     unescape(inner, '"')
 }
 
-/// The text of a raw string, from which Go drops carriage returns.
+/// Parses a raw string literal. As in Go, carriage returns are dropped.
 pub(crate) fn raw(token: &str) -> String {
     token.trim_matches('`').replace('\r', "")
 }
 
-/// The code point of `'…'`.
+/// Parses a character literal into its code point.
 pub(crate) fn character(token: &str) -> Result<i64, String> {
     let inner = token
         .strip_prefix('\'')
@@ -122,7 +122,7 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             same if same == quote => same,
             'x' => {
                 let code = digits(&mut rest, 2, 16, 0)?;
-                // One byte, which may be only a part of a character.
+                // A single byte, which may be part of a multi-byte character.
                 bytes.push(u8::try_from(code).map_err(|e| e.to_string())?);
                 continue;
             }
@@ -143,7 +143,7 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
     String::from_utf8(bytes).map_err(|_| "a string is not valid UTF-8".to_owned())
 }
 
-/// Reads `count` more digits, and adds them to the value so far.
+/// Reads `count` more digits, and appends them to `value`.
 fn digits(
     rest: &mut std::str::Chars<'_>,
     count: u32,

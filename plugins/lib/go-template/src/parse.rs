@@ -1,4 +1,4 @@
-//! Makes a tree of the tokens, by the grammar of Go's `text/template/parse`.
+//! Builds a syntax tree from tokens, following the grammar of Go's `text/template/parse`.
 
 mod pipeline;
 
@@ -10,7 +10,7 @@ use crate::functions::Functions;
 use crate::lex::{Kind, Token, lex};
 use crate::literal;
 
-/// Maximum depth of blocks and parentheses.
+/// Maximum nesting depth of blocks and parentheses.
 const MAX_DEPTH: usize = 100;
 
 const KEYWORDS: [&str; 10] = [
@@ -20,20 +20,20 @@ const KEYWORDS: [&str; 10] = [
 pub(crate) struct Parsed {
     pub(crate) root: Vec<Node>,
     pub(crate) defined: BTreeMap<String, Vec<Node>>,
-    /// Names of the fields that are read of `.` and `$`.
+    /// Names of the fields that are read from `.` and `$`.
     pub(crate) keys: BTreeSet<String>,
-    /// All texts in quotes.
+    /// All string literals.
     pub(crate) texts: BTreeSet<String>,
-    /// Offsets of calls that ask for a variable of the environment whose name is no text in quotes, each with its source.
+    /// Byte offset and source text of each call that reads an environment variable whose name is not a literal.
     pub(crate) computed: Vec<(usize, String)>,
 }
 
-/// How a list of nodes ended.
+/// The keyword that terminated a list of nodes.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Ending {
     End,
     Else,
-    /// An `else` before an `if`, which has not been read yet.
+    /// An `else` followed by an `if`, which has not been consumed yet.
     ElseIf,
     ElseWith,
 }
@@ -81,7 +81,7 @@ pub(crate) fn parse(name: &str, text: &str, functions: &Functions) -> Result<Par
     })
 }
 
-/// True if the template itself calls the block `name`.
+/// Returns true if `nodes` contain a direct call of the block `name`.
 fn calls(nodes: &[Node], name: &str) -> bool {
     nodes.iter().any(|node| match node {
         Node::Call { name: called, .. } => called == name,
@@ -113,7 +113,7 @@ struct Parser<'t> {
 }
 
 impl<'t> Parser<'t> {
-    /// The token `ahead` places after the present one; at the end always the last token.
+    /// Returns the token `ahead` positions after the current one, or the end token.
     fn look(&self, ahead: usize) -> Token<'t> {
         let end = Token {
             kind: Kind::End,
@@ -193,7 +193,7 @@ impl<'t> Parser<'t> {
         Ok(false)
     }
 
-    /// Reads the body of a `define` or `block`, in which only the variable `$` is visible.
+    /// Parses the body of a `define` or `block`, in which only the variable `$` is visible.
     fn own_scope(&mut self, context: &str) -> Result<Vec<Node>, Located> {
         let variables = std::mem::replace(&mut self.variables, vec!["$".to_owned()]);
         let range_depth = std::mem::take(&mut self.range_depth);
@@ -229,7 +229,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// Reads nodes up to an `end` or `else`. Also returns the offset of that keyword.
+    /// Parses nodes up to an `end` or `else`. Also returns the offset of that keyword.
     fn list(&mut self, context: &str) -> Result<(Vec<Node>, usize, Ending), Located> {
         self.enter(self.peek().at)?;
         let mut nodes = Vec::new();
@@ -339,7 +339,7 @@ impl<'t> Parser<'t> {
         }
     }
 
-    /// Reads `pipe}} body {{else}} otherwise {{end}}`. An `else if` becomes a branch inside `otherwise`, and ends with
+    /// Parses `pipe}} body {{else}} else_body {{end}}`. An `else if` becomes a branch inside `else_body`, and shares
     /// the same `end`.
     fn branch(&mut self, context: &'static str, at: usize) -> Result<Branch, Located> {
         self.enter(at)?;

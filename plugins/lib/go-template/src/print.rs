@@ -1,13 +1,13 @@
-//! Prints values as Go does: `%v`, and the verbs for floats.
+//! Formats values as Go does: `%v`, and the float verbs.
 
 use std::fmt::Write as _;
 
 use serde_json::Value;
 
-/// The value was too long, so that printing stopped. The output is then too long as well, which is an error.
+/// Printing stopped because the output exceeded its size limit.
 pub(crate) struct TooLong;
 
-/// Appends a value as `%v` prints it. Stops early when `out` has more than `max_bytes`.
+/// Appends a value formatted like `%v`. Stops early once `out` exceeds `max_bytes`.
 pub(crate) fn print(out: &mut String, value: &Value, max_bytes: usize) -> Result<(), TooLong> {
     match value {
         Value::Null => out.push_str("<nil>"),
@@ -46,20 +46,20 @@ pub(crate) fn print(out: &mut String, value: &Value, max_bytes: usize) -> Result
     Ok(())
 }
 
-/// The entries of a mapping, sorted by key.
+/// Returns the entries of a map, sorted by key.
 pub(crate) fn sorted(entries: &serde_json::Map<String, Value>) -> Vec<(&String, &Value)> {
     let mut entries: Vec<_> = entries.iter().collect();
     entries.sort_by_key(|(key, _)| *key);
     entries
 }
 
-/// A float as `%v` prints it: with as few digits as needed to read it back, and with an exponent from a million on.
+/// Formats a float like `%v`: the shortest representation that round-trips, with an exponent from one million upwards.
 pub(crate) fn shortest(value: f64) -> String {
     let (negative, digits, exponent) = decimal(value);
     general(negative, &digits, exponent, 6)
 }
 
-/// The sign of a value, its shortest digits, and the power of ten of the first digit: 12.5 gives `125` and 1.
+/// Returns the sign, the shortest digits and the decimal exponent of a value: 12.5 gives `125` and 1.
 fn decimal(value: f64) -> (bool, String, i32) {
     let text = format!("{:e}", value.abs());
     let (mantissa, exponent) = text.split_once('e').unwrap_or((&text, "0"));
@@ -71,7 +71,7 @@ fn decimal(value: f64) -> (bool, String, i32) {
     )
 }
 
-/// Formats digits like `%g`: with an exponent if it is below -4, or `limit` or more.
+/// Formats digits like `%g`: uses an exponent if it is below -4 or at least `limit`.
 fn general(negative: bool, digits: &str, exponent: i32, limit: i32) -> String {
     let sign = if negative { "-" } else { "" };
     if exponent < -4 || exponent >= limit {
@@ -105,7 +105,7 @@ fn exponent_text(exponent: i32, letter: char) -> String {
     format!("{letter}{sign}{:02}", exponent.unsigned_abs())
 }
 
-/// Formats a float like `%e`, `%f`, `%g` and their capital forms, without a sign for positive values.
+/// Formats a float like `%e`, `%f`, `%g` and their upper-case forms, without a sign for positive values.
 pub(crate) fn float(value: f64, verb: char, precision: Option<usize>) -> String {
     let lower = verb.to_ascii_lowercase();
     let text = match (lower, precision) {

@@ -1,4 +1,4 @@
-//! `printf` with Go's verbs for JSON values, flags, width and precision, and with Go's error marks for wrong values.
+//! `printf` for JSON values, with Go's verbs, flags, width and precision, and Go's `%!` markers for invalid arguments.
 
 use serde_json::Value;
 
@@ -24,7 +24,7 @@ struct Formatter {
     max_bytes: usize,
 }
 
-/// The result of `printf format values…`. It is an error if it has more than `max_bytes`.
+/// Evaluates `printf format values…`. Fails if the result exceeds `max_bytes`.
 pub(crate) fn printf(format: &str, values: &[&Value], max_bytes: usize) -> Result<String, String> {
     let mut formatter = Formatter {
         out: String::new(),
@@ -282,7 +282,7 @@ impl Formatter {
             };
             let zero = spec.zero && spec.precision.is_none();
             let sign = sign(number < 0, spec);
-            // Go does not count the prefix when it fills up with zeros.
+            // Go does not count the prefix when padding with zeros.
             let width = spec.width.unwrap_or(0).saturating_sub(sign.len());
             if zero && digits.len() < width {
                 digits = format!("{digits:0>width$}");
@@ -350,7 +350,7 @@ fn in_radix(number: u128, radix: u32, capitals: bool) -> String {
     }
 }
 
-/// Quotes a text like Go's `strconv.Quote`. With `ascii`, everything beyond ASCII is escaped.
+/// Quotes a string like Go's `strconv.Quote`. With `ascii`, all non-ASCII characters are escaped.
 pub(crate) fn quote(text: &str, ascii: bool) -> String {
     let mut out = String::from("\"");
     for character in text.chars() {
@@ -376,7 +376,8 @@ pub(crate) fn quote(text: &str, ascii: bool) -> String {
     out
 }
 
-/// Close to Go's rule: false for control characters, spaces except the plain one, and private or unassigned characters.
+/// Approximates Go's rule: false for control characters, whitespace other than a plain space, and private-use or
+/// unassigned characters.
 fn is_printable(character: char) -> bool {
     !character.is_control()
         && !character.is_whitespace()

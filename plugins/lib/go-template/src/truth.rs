@@ -1,10 +1,10 @@
-//! Truth, equality, order and types of values, by Go's rules.
+//! Truthiness, equality, ordering and type names of values, following Go's rules.
 
 use std::cmp::Ordering;
 
 use serde_json::Value;
 
-/// True if `{{if value}}` takes its first branch: for everything except zero, false, nil and what is empty.
+/// Returns true if `{{if value}}` takes its first branch: for anything except zero, false, nil and empty values.
 pub(crate) fn is_true(value: &Value) -> bool {
     match value {
         Value::Null => false,
@@ -16,7 +16,7 @@ pub(crate) fn is_true(value: &Value) -> bool {
     }
 }
 
-/// The type's name as `%T` prints it.
+/// Returns the type name that `%T` prints.
 pub(crate) fn type_name(value: &Value) -> &'static str {
     match value {
         Value::Null => "<nil>",
@@ -30,7 +30,7 @@ pub(crate) fn type_name(value: &Value) -> &'static str {
     }
 }
 
-/// The value of an integer, whatever its sign and size.
+/// Returns the value of a signed or unsigned integer.
 pub(crate) fn integer(value: &Value) -> Option<i128> {
     let number = value.as_number()?;
     number
@@ -39,7 +39,7 @@ pub(crate) fn integer(value: &Value) -> Option<i128> {
         .or_else(|| number.as_u64().map(i128::from))
 }
 
-/// The value of a number that is not an integer.
+/// Returns the value of a number that is not an integer.
 pub(crate) fn float(value: &Value) -> Option<f64> {
     value.as_number().filter(|number| number.is_f64())?.as_f64()
 }
@@ -75,7 +75,7 @@ pub(crate) fn equal(left: &Value, right: &Value) -> Result<bool, String> {
     }
 }
 
-/// Compares two values; `None` if one of them is not-a-number.
+/// Compares two values; `None` if either is NaN.
 pub(crate) fn order(left: &Value, right: &Value) -> Result<Option<Ordering>, String> {
     for value in [left, right] {
         if !matches!(value, Value::Number(_) | Value::String(_)) {

@@ -1,8 +1,7 @@
-//! Compares with the output of ClusterLoader2's own functions for the same templates and data, which is in
+//! Compares our output with that of ClusterLoader2's own functions for the same templates and data, recorded in
 //! `cluster-loader.json`.
 //!
-//! Left out: `YamlQuote` of texts that begin with a line break, for which ClusterLoader2 changes the text by indenting
-//! it.
+//! Not covered: `YamlQuote` of strings that start with a newline, which ClusterLoader2 alters by indenting them.
 
 use std::sync::Arc;
 
@@ -34,8 +33,8 @@ fn output_is_cluster_loaders() {
         let ours = render(text, &table["data"], &functions);
         let same = match (&ours, case["output"].as_str()) {
             (Ok(ours), Some(theirs)) if ours == theirs => true,
-            // Our output may have quotes that ClusterLoader2's reader does not need but others do. It must be read as
-            // the same value.
+            // Our output may add quotes that ClusterLoader2's YAML parser does not need but others do. Both must parse
+            // to the same value.
             (Ok(ours), Some(theirs)) if text.contains("YamlQuote (") => {
                 let read =
                     |text: &str| -> String { yaml::from_str(text.trim_end_matches('|')).unwrap() };
@@ -118,7 +117,7 @@ fn a_template_knows_the_variables_it_reads() {
         Vec::from_iter(read),
         ["Items", "More", "Name", "Nodes", "Prefix"]
     );
-    // `qps` is a key of the file, not a variable of its template.
+    // `qps` is a YAML key in the file, not a template variable.
     let text = "qps: {{index . \"Rate\"}}";
     let template = Template::parse("t", text, &functions(1)).unwrap();
     let given = ["Rate", "qps"].map(str::to_owned);

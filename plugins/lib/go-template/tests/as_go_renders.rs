@@ -1,10 +1,10 @@
-//! Compares with the output of Go's own `text/template` for the same templates and data, which is in
+//! Compares our output with that of Go's `text/template` for the same templates and data, recorded in
 //! `go-text-template.json`.
 
 use go_template::{Functions, RenderOptions, Template};
 use serde_json::Value;
 
-/// Go renders these. Here they are errors that say what is not supported.
+/// Templates that Go renders but this crate rejects as not supported.
 const NOT_SUPPORTED: [&str; 2] = ["{{0x1p4}}", "{{1i}}"];
 
 #[test]

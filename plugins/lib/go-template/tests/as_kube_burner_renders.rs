@@ -1,4 +1,4 @@
-//! Compares with the output of kube-burner 2.7.3 for the same templates and data, which is in `kube-burner.json`.
+//! Compares our output with that of kube-burner 2.7.3 for the same templates and data, recorded in `kube-burner.json`.
 
 use std::sync::Arc;
 
@@ -52,7 +52,7 @@ fn output_is_kube_burners() {
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
 }
 
-/// The functions that kube-burner 2.7.3 gives to templates, and two of kube-burner-ocp.
+/// The list holds the template functions of kube-burner 2.7.3, and two from kube-burner-ocp.
 #[test]
 fn no_function_is_missing() {
     let functions = functions();

@@ -219,7 +219,7 @@ fn the_deepest_that_is_allowed_fits_the_stack() {
     assert_eq!(render(recursive, &data).unwrap(), "1".repeat(89));
 }
 
-/// A cheap random generator with a seed, which is good enough for tests.
+/// A simple seeded random number generator for tests.
 struct Dice(u64);
 
 impl Dice {

@@ -1,4 +1,4 @@
-//! kperf's `quorumGet` and `staleGet`: one object, again and again.
+//! kperf's `quorumGet` and `staleGet`: repeatedly gets one object.
 
 use kperf_sdk::generator::prelude::*;
 
@@ -14,10 +14,10 @@ pub struct GetConfig {
     /// API version, for example `v1`.
     #[schemars(length(min = 1))]
     version: String,
-    /// Plural lower-case name, for example `pods`.
+    /// Lower-case plural resource name, for example `pods`.
     #[schemars(length(min = 1))]
     resource: String,
-    /// Namespace; empty for objects that have none.
+    /// Namespace; empty for cluster-scoped objects.
     #[serde(default)]
     namespace: String,
     /// Name of the object.

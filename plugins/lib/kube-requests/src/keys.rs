@@ -11,14 +11,14 @@ use crate::{Query, encode_path};
 pub struct KeySpace {
     size: u64,
     random: Random,
-    /// The path before the key, and after it.
+    /// The parts of the path before and after the key.
     path: String,
     suffix: String,
     collection: String,
 }
 
 impl KeySpace {
-    /// A key space of `size` objects named `<name>-<key>` in a collection; a size below 1 is an error.
+    /// Creates a key space of `size` objects named `<name>-<key>` in a collection. A size below 1 is an error.
     pub fn new(
         context: &OpenContext,
         collection: &str,
@@ -40,7 +40,7 @@ impl KeySpace {
         })
     }
 
-    /// A template for requests to these objects. The name of its series has a placeholder instead of the key.
+    /// Returns a template for requests to these objects. Its series name has a placeholder instead of the object name.
     pub fn template(&self, method: &str) -> Template {
         let path = format!("{}/:name{}", self.collection, self.suffix);
         Template::new(format!("{method} {path}"), method, path)
@@ -51,13 +51,13 @@ impl KeySpace {
         self.random.below(self.size)
     }
 
-    /// The path of the object with this key, in parts.
+    /// Returns the path of the object with this key, in parts.
     #[inline]
     pub fn path(&self, key: u64) -> (&str, u64, &str) {
         (&self.path, key, &self.suffix)
     }
 
-    /// The stream of random numbers, for other random choices in a request.
+    /// Returns the random number generator, for other random choices in a request.
     pub fn random(&mut self) -> &mut Random {
         &mut self.random
     }

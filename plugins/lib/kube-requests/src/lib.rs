@@ -1,8 +1,8 @@
-//! What kperf's request kinds share: paths, queries, series names, validation.
+//! Shared code for kperf's request types: paths, queries, series names and validation.
 //!
-//! Input: the fields of a request entry of a kperf load profile, already of the right types. Output: paths and
-//! queries byte for byte as kperf sends them, series named as kperf names them but without the server, which
-//! exporters add, and kperf's own error messages for wrong fields. Where kperf panics, there is an error here.
+//! The input is the typed fields of a request entry in a kperf load profile. Paths and queries match kperf's byte for
+//! byte. Series are named as in kperf, but without the server, which exporters add. Invalid fields produce kperf's own
+//! error messages, and inputs that make kperf panic return an error.
 
 pub mod get;
 mod keys;
@@ -19,7 +19,7 @@ pub use resource::Resource;
 use kperf_formats::go_duration;
 use kperf_sdk::generator::{OpenContext, Template};
 
-/// The query that every request has: the client's deadline, in Go's format for durations.
+/// Returns the query that every request has: the client's timeout, in Go's duration format.
 pub fn base_query(context: &OpenContext) -> Query {
     let mut query = Query::default();
     if let Some(deadline) = context.deadline() {
@@ -31,9 +31,9 @@ pub fn base_query(context: &OpenContext) -> Query {
     query
 }
 
-/// A template for one path, measured as `<name> <path>?<query>`.
+/// Returns a template for a single path, measured as the series `<name> <path>?<query>`.
 ///
-/// `name` is kperf's name of the method, `LIST` for a `GET` of a collection.
+/// `name` is kperf's name for the method, such as `LIST` for a `GET` of a collection.
 pub fn template(name: &str, method: &str, path: &str, query: &Query) -> Template {
     let path = format!("{}{}", encode_path(path), query.suffix());
     Template::new(format!("{name} {path}"), method, path)

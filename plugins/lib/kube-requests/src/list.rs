@@ -1,11 +1,11 @@
-//! kperf's `quorumList` and `staleList`: a collection, again and again. As in kperf, only the first page is read, unless
-//! `allPages` is set.
+//! kperf's `quorumList` and `staleList`: repeatedly lists a collection. As in kperf, only the first page is read,
+//! unless `allPages` is set.
 
 use kperf_sdk::generator::prelude::*;
 
 use crate::{Query, Resource, base_query, template};
 
-/// Defines the configuration of a request for a collection: the fields that all have, and those of this one.
+/// Defines the configuration of a collection request: the common fields, plus the given ones.
 macro_rules! config {
     ($(#[$about:meta])* $name:ident { $($(#[$meta:meta])* $own:ident: $type:ty,)* }) => {
         $(#[$about])*
@@ -18,17 +18,17 @@ macro_rules! config {
             /// API version, for example `v1`.
             #[schemars(length(min = 1))]
             pub version: String,
-            /// Plural lower-case name, for example `pods`.
+            /// Lower-case plural resource name, for example `pods`.
             #[schemars(length(min = 1))]
             pub resource: String,
-            /// Namespace; empty for all.
+            /// Namespace; empty for all namespaces.
             #[serde(default)]
             pub namespace: String,
             $($(#[$meta])* pub $own: $type,)*
             /// Label selector, for example `app=web`.
             #[serde(default)]
             pub selector: String,
-            /// Older spelling of `selector`.
+            /// Deprecated alias of `selector`.
             #[serde(default)]
             #[schemars(extend("deprecated" = true))]
             pub seletor: String,
@@ -38,7 +38,7 @@ macro_rules! config {
         }
 
         impl $name {
-            /// Checks the fields, sets the query's selectors, and returns the collection's path.
+            /// Validates the fields, sets the query's selectors, and returns the collection's path.
             pub fn check(&self, query: &mut Query) -> Result<String, Failure> {
                 let resource = Resource::new(&self.group, &self.version, &self.resource)?;
                 let selector = match (&*self.selector, &*self.seletor) {
@@ -63,20 +63,20 @@ macro_rules! config {
 config! {
     /// Which objects to list.
     ListConfig {
-        /// Maximum number of objects in an answer; 0 = all.
+        /// Maximum number of objects in a response; 0 means no limit.
         #[serde(default)]
         #[schemars(range(min = 0))]
         limit: i64,
-        /// Follow a list with a `limit` page by page to its end, and measure all pages as one request.
+        /// Fetch every page of a list with a `limit`, and measure all pages as one request.
         #[serde(default)]
         all_pages: bool,
     }
 }
 
 config! {
-    /// Which objects to list by watching.
+    /// Which objects to list with a streaming watch.
     WatchListConfig {
-        /// Read only so many bytes a second, as a slow client does. The server has to keep the rest.
+        /// Read at most this many bytes per second, to simulate a slow client. The server has to buffer the rest.
         #[serde(default)]
         bytes_per_second: u32,
     }
@@ -85,30 +85,31 @@ config! {
 config! {
     /// Which objects to watch.
     WatchConfig {
-        /// Version after which changes are sent, such as a list's `metadata.resourceVersion`. Without it, the watch begins with
-        /// the objects that there are.
+        /// Resource version to watch from, such as a list's `metadata.resourceVersion`. If omitted, the watch starts
+        /// with the existing objects.
         #[serde(default, skip_serializing_if = "Value::is_null")]
         #[schemars(extend("type" = ["string", "integer"]))]
         resource_version: Value,
-        /// Only so many watches begin after `resourceVersion`, which the server forgets in time; later ones begin with the objects
-        /// that there are. 0 = all.
+        /// Number of watches that start from `resourceVersion`, which eventually expires on the server; later watches
+        /// start with the existing objects. 0 means all watches.
         #[serde(default)]
         resumed: u32,
-        /// How long each watch is held. Servers end one by themselves after half an hour or more.
+        /// How long each watch is held open, in seconds. Servers close watches on their own after half an hour or more.
         #[serde(default = "default_hold_seconds")]
         #[schemars(range(min = 1, max = 86400))]
         hold_seconds: u32,
-        /// Hold so many watches as long as the load goes on, and leave all other clients to the other requests of the load. 0 =
-        /// begin a new watch at each turn.
+        /// Number of watches to hold open for the whole load, leaving all other clients to the load's other requests. 0
+        /// starts a new watch each time this request is selected.
         #[serde(default)]
         watchers: u32,
-        /// Read only so many bytes a second, as a slow client does. The server has to keep the rest. 0 = as fast as they come.
+        /// Read at most this many bytes per second, to simulate a slow client. The server has to buffer the rest. 0
+        /// means no limit.
         #[serde(default)]
         bytes_per_second: u32,
     }
 }
 
-/// Lets the host read the answers slowly; 0 = as fast as they come.
+/// Limits the rate at which the host reads responses; 0 means no limit.
 pub fn read_slowly(template: Template, bytes_per_second: u32) -> Template {
     match bytes_per_second {
         0 => template,

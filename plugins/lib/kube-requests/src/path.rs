@@ -1,4 +1,4 @@
-//! Paths as client-go makes them: joined and cleaned like Go's `path.Join`, escaped like `url.URL.EscapedPath`.
+//! Builds paths as client-go does: joined and cleaned like Go's `path.Join`, and escaped like `url.URL.EscapedPath`.
 
 use std::fmt::Write as _;
 

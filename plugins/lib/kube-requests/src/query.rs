@@ -1,8 +1,8 @@
-//! Queries as Go's `url.Values.Encode` writes them: sorted by key, `+` for a space, upper-case hexadecimal.
+//! Encodes query strings like Go's `url.Values.Encode`: sorted by key, with `+` for a space and upper-case hexadecimal.
 
 use std::fmt::Write as _;
 
-/// The parameters of a query; setting one to an empty text leaves it out, as kperf does.
+/// Query parameters. Setting a parameter to an empty string omits it, as in kperf.
 #[derive(Clone, Debug, Default)]
 pub struct Query(Vec<(&'static str, String)>);
 
@@ -16,7 +16,7 @@ impl Query {
         self
     }
 
-    /// The encoded query with its `?`; empty without parameters.
+    /// Returns the encoded query with its leading `?`, or an empty string if there are no parameters.
     pub fn suffix(&self) -> String {
         let mut sorted: Vec<_> = self.0.iter().collect();
         sorted.sort();

@@ -4,7 +4,7 @@ use kperf_sdk::Failure;
 
 use crate::join_path;
 
-/// Group, version and plural resource, checked.
+/// A validated group, version and plural resource name.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Resource {
     group: String,
@@ -13,9 +13,9 @@ pub struct Resource {
 }
 
 impl Resource {
-    /// Checks them with kperf's rules.
+    /// Validates the fields with kperf's rules.
     ///
-    /// The group `core` is not special: it leads to `/apis/core/…`, as in kperf.
+    /// The group `core` is not special: it results in `/apis/core/…`, as in kperf.
     pub fn new(group: &str, version: &str, resource: &str) -> Result<Self, Failure> {
         let required = |key: &str, value: &str| {
             if value.is_empty() {
@@ -31,7 +31,8 @@ impl Resource {
         })
     }
 
-    /// The path of the collection, in a namespace unless that is empty. Not yet percent-encoded.
+    /// Returns the path of the collection, within `namespace` unless that is empty. The path is not yet
+    /// percent-encoded.
     pub fn path(&self, namespace: &str) -> String {
         let root = if self.group.is_empty() {
             "api".to_owned()

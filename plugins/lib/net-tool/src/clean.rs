@@ -1,9 +1,9 @@
-//! Restores the output of a tool: `kubectl logs` adds a prefix to each line, and C writes numbers that are not valid
+//! Normalises the output of a tool: `kubectl logs` adds a prefix to each line, and C prints numbers that are not valid
 //! JSON.
 
 use std::borrow::Cow;
 
-/// The text as the tool wrote it, with `null` instead of `nan` and `inf`.
+/// Strips kubectl's line prefixes and replaces `nan` and `inf` with `null`.
 pub(crate) fn clean(text: &str) -> Cow<'_, str> {
     let plain = without_prefixes(text);
     if plain.contains("nan") || plain.contains("inf") {
@@ -55,7 +55,8 @@ fn time_length(line: &str) -> Option<usize> {
     is_time.then(|| (end + 1).min(line.len()))
 }
 
-/// Replaces `nan`, `-nan` and `inf` by `null` where JSON has a value: after `:`, `,` or `[`, and not inside a string.
+/// Replaces `nan`, `-nan` and `inf` with `null` in JSON value positions: after `:`, `,` or `[`, and not inside a
+/// string.
 fn with_null(text: &str) -> String {
     let mut clean = String::with_capacity(text.len());
     let (mut in_text, mut is_escaped) = (false, false);

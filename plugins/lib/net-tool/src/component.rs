@@ -1,4 +1,4 @@
-//! Makes the component of a plugin from a [`Tool`], by translating plan and readings to the types of the WIT interface.
+//! Adapts a [`Tool`] to a plugin component by converting its plan and metrics to the WIT types.
 
 use std::marker::PhantomData;
 

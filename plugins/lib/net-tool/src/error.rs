@@ -1,13 +1,13 @@
-//! Why there is no result: a class of errors, and the tool's own words.
+//! Tool errors: an error class and the tool's own message.
 
 use std::fmt;
 
-/// Why a run gave no metrics. If several classes fit, the first one in this list counts.
+/// Why a run produced no metrics. If several classes apply, the first in this list takes precedence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ErrorClass {
-    /// The command was stopped at its limit, or the tool gave up waiting for an answer.
+    /// The command was killed at its time limit, or the tool timed out waiting for a response.
     TimedOut,
-    /// Stopped by a signal, so that any numbers cover only a part of the run.
+    /// Stopped by a signal, so any results cover only part of the run.
     Interrupted,
     /// Nothing listens at the server's address.
     ConnectionRefused,
@@ -15,11 +15,11 @@ pub enum ErrorClass {
     ServerBusy,
     /// The server's name cannot be resolved.
     HostUnresolved,
-    /// The other side ended during the test.
+    /// The peer closed the connection during the test.
     ConnectionLost,
-    /// The tool refused its command line.
+    /// The tool rejected its command line.
     Usage,
-    /// The output ends in the middle.
+    /// The output is incomplete.
     Truncated,
     /// No output at all.
     Empty,
@@ -43,7 +43,7 @@ impl ErrorClass {
         Self::Malformed,
     ];
 
-    /// The class as reports and metric labels spell it, such as `timed_out`.
+    /// The name of the class in reports and metric labels, such as `timed_out`.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::TimedOut => "timed_out",
@@ -60,9 +60,10 @@ impl ErrorClass {
         }
     }
 
-    /// The class of a message, if it has a phrase that tools or the C and Go libraries use.
+    /// Classifies a message by phrases that the tools or the C and Go libraries use.
     ///
-    /// Phrases are compared, not whole messages, because versions of one tool word the rest differently.
+    /// Only phrases are compared, not whole messages, because the rest of the wording differs between versions of a
+    /// tool.
     pub fn of_message(message: &str) -> Option<Self> {
         let message = message.to_lowercase();
         PHRASES
@@ -143,15 +144,16 @@ impl fmt::Display for ErrorClass {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ToolError {
     pub class: ErrorClass,
-    /// The tool's own words if there were any, else what is wrong with its output. One line of limited length.
+    /// The tool's own message if there is one, otherwise a description of the problem with its output. One line of
+    /// limited length.
     pub message: String,
 }
 
-/// Longest message in characters: enough for a sentence of any tool, too little for a usage text.
+/// Maximum message length in characters: enough for a sentence from any tool, but not for a usage text.
 const LONGEST_MESSAGE: usize = 500;
 
 impl ToolError {
-    /// An error whose message is cut to one bounded line without control characters.
+    /// Creates an error. The message is truncated to one line of limited length, without control characters.
     pub fn new(class: ErrorClass, message: impl AsRef<str>) -> Self {
         let line = message.as_ref().trim().lines().next().unwrap_or_default();
         let message: String = line
@@ -178,7 +180,7 @@ impl ToolError {
         Self::new(ErrorClass::NoData, message)
     }
 
-    /// An error with the tool's own message. Its phrases decide the class; without a known phrase, it is `Malformed`.
+    /// Creates an error from the tool's own message. Known phrases determine the class; the default is `Malformed`.
     pub fn said(message: impl AsRef<str>) -> Self {
         let message = message.as_ref();
         let class = ErrorClass::of_message(message).unwrap_or(ErrorClass::Malformed);

@@ -10,7 +10,7 @@ use crate::ParamError;
 pub struct Host(String);
 
 impl Host {
-    /// An IPv4 or IPv6 address or a DNS name.
+    /// Accepts an IPv4 address, an IPv6 address or a DNS name.
     pub fn new(text: impl Into<String>) -> Result<Self, ParamError> {
         let text = text.into();
         let name = |text: &str| {
@@ -35,7 +35,7 @@ impl Host {
         &self.0
     }
 
-    /// With a port, IPv6 addresses in brackets.
+    /// Formats `host:port`, with IPv6 addresses in brackets.
     pub fn with_port(&self, port: u16) -> String {
         if self.is_ipv6() {
             format!("[{}]:{port}", self.0)

@@ -1,4 +1,4 @@
-//! Finds JSON objects among other lines.
+//! Finds JSON objects in output that also contains other lines.
 
 use std::borrow::Cow;
 
@@ -6,17 +6,17 @@ use serde::de::IgnoredAny;
 
 use crate::{ErrorClass, ToolError};
 
-/// The JSON objects of a text that start at the beginning of a line, and the first one that is cut off or damaged.
+/// The JSON objects in a text that start at the beginning of a line, and the first invalid object.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Scan<'a> {
     /// Complete objects, in order.
     pub objects: Vec<Cow<'a, str>>,
-    /// The first object that is cut off or damaged.
+    /// The first object that is truncated or malformed.
     pub broken: Option<Broken>,
 }
 
 impl Scan<'_> {
-    /// Refuses a text with an object that is cut off or damaged.
+    /// Fails if the text contains a truncated or malformed object.
     pub fn check_whole(&self) -> Result<(), ToolError> {
         let Some(broken) = &self.broken else {
             return Ok(());
@@ -31,16 +31,16 @@ impl Scan<'_> {
     }
 }
 
-/// An object that is cut off or damaged.
+/// A JSON object that is truncated or malformed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
-    /// True if the text ends before the object does, false if the object is damaged.
+    /// True if the text ends before the object does, false if the object is malformed.
     pub cut: bool,
     pub reason: String,
 }
 
-/// Finds JSON objects that start at the beginning of a line. Objects inside others do not count, and other lines are
-/// skipped. The time needed is proportional to the length of the text, whatever it contains.
+/// Finds JSON objects that start at the beginning of a line. Nested objects are not reported separately, and other
+/// lines are skipped. Runs in linear time for any input.
 pub fn scan(text: &str) -> Scan<'_> {
     let mut scan = Scan::default();
     let mut rest = text;
@@ -61,8 +61,8 @@ pub fn scan(text: &str) -> Scan<'_> {
                         scan.objects.push(Cow::Owned(object));
                         rest = tail;
                     } else {
-                        // Lines before the error are part of the broken object. The line with the error may be something
-                        // else.
+                        // Lines before the error are part of the invalid object. The line with the error may start
+                        // something else.
                         lines = error.line().saturating_sub(1).max(1);
                         let cut = error.is_eof();
                         scan.broken.get_or_insert_with(|| Broken {
@@ -83,8 +83,8 @@ pub fn scan(text: &str) -> Scan<'_> {
     scan
 }
 
-/// Reads the indented object at the beginning of a text. The log of a container may have lines of standard error between
-/// those of the object, which are left out. Also returns the text after the object.
+/// Reads the indented object at the start of a text, skipping stderr lines that a container log may have interleaved
+/// with it. Also returns the text after the object.
 fn without_other_lines(text: &str) -> Option<(String, &str)> {
     let is_json = |text: &str| serde_json::from_str::<IgnoredAny>(text).is_ok();
     let mut lines = text.split_inclusive('\n');
@@ -110,8 +110,8 @@ fn without_other_lines(text: &str) -> Option<(String, &str)> {
     None
 }
 
-/// True if a line without indentation seems to belong to an object. Log lines have quotation marks and braces, too, but
-/// only after some words or after `key=`.
+/// True if an unindented line appears to belong to an object. Log lines also contain quotes and braces, but only after
+/// some words or after `key=`.
 fn is_damaged(line: &str) -> bool {
     line.split_once(['"', '{', '}']).is_some_and(|(before, _)| {
         let is_log = before.contains('=') || before.split_whitespace().nth(1).is_some();

@@ -1,11 +1,11 @@
-//! What the plugins for network benchmark tools share.
+//! Code shared by the plugins for network benchmark tools.
 //!
-//! A tool is a pure description of a program such as `iperf3`: [`Tool::plan`] turns parameters into the commands of
-//! server and client, [`Tool::parse`] turns what the client wrote into [`Metric`]s in base units or into exactly one
-//! [`ToolError`]. Nothing here starts a process, reads a file or knows the time: the host runs the commands.
+//! A tool is a side-effect-free description of a program such as `iperf3`: [`Tool::plan`] turns parameters into server
+//! and client commands, and [`Tool::parse`] turns the client's output into [`Metric`]s in base units or exactly one
+//! [`ToolError`]. This crate does not start processes, read files or read the clock: the host runs the commands.
 //!
-//! Two rules hold for every tool. An output that is wrong, cut, interleaved or hostile is an error, never a panic and
-//! never a number. And nothing is reported that was not measured: a zero or -1 that stands for "unknown" is left out.
+//! Every tool follows two rules. Output that is invalid, truncated, interleaved or malicious yields an error, never a
+//! panic or a metric. Only measured values are reported: a 0 or -1 that means "unknown" is omitted.
 
 mod clean;
 mod component;
@@ -28,9 +28,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-/// One benchmark by a network tool.
+/// A benchmark that is run with a network tool.
 pub trait Tool {
-    /// The parameters that a user can set. Their defaults make a useful run.
+    /// The parameters that a user can set. The defaults must give a useful run.
     type Params: DeserializeOwned + Serialize + JsonSchema + Default;
 
     /// Name of the benchmark, such as `iperf3_tcp`.
@@ -39,9 +39,9 @@ pub trait Tool {
     /// The metric to show in tables.
     const MAIN_METRIC: &'static str;
 
-    /// Commands, ports and limits of a run against `server`.
+    /// Returns the commands, ports and limits of a run against `server`.
     fn plan(params: &Self::Params, server: &Host) -> Result<Plan, ParamError>;
 
-    /// What a finished client measured: at least the benchmark's main metric.
+    /// Parses the output of a finished client. The metrics include at least the benchmark's main metric.
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError>;
 }

@@ -1,4 +1,4 @@
-//! Results: names, base units, labels.
+//! Metrics with names, base units and labels.
 
 use crate::ToolError;
 
@@ -15,9 +15,9 @@ pub struct Metric {
 }
 
 impl Metric {
-    /// The base unit that the ending of a name stands for.
+    /// Derives the base unit from the suffix of a metric name.
     pub fn unit_of(name: &str) -> &'static str {
-        // Longer endings first: `_bits_per_second` is also a `_per_second`.
+        // Longer suffixes first: `_bits_per_second` also ends with `_per_second`.
         const ENDINGS: [(&str, &str); 7] = [
             ("_bits_per_second", "bits-per-second"),
             ("_per_second", "per-second"),
@@ -34,7 +34,7 @@ impl Metric {
     }
 }
 
-/// Collects metrics, and refuses values that cannot be a measurement.
+/// Collects metrics, and rejects duplicates and negative or non-finite values.
 #[derive(Debug, Default)]
 pub struct Metrics {
     found: Vec<Metric>,

@@ -1,9 +1,9 @@
-//! Numbers as tools print them.
+//! Parses numbers in the formats that the tools print.
 
 use kperf_formats::go_duration;
 
-/// A plain decimal number: digits, at most one point, an optional exponent. No sign, no comma, no `nan`: tools print
-/// `-1` or `-nan` for what they have not measured.
+/// Parses a plain decimal number: digits, at most one point and an optional exponent. Signs, commas and `nan` are
+/// rejected: tools print `-1` or `-nan` for values that they did not measure.
 pub fn decimal(text: &str) -> Option<f64> {
     let (mantissa, exponent) = match text.split_once(['e', 'E']) {
         Some((mantissa, exponent)) => (mantissa, Some(exponent)),
@@ -19,7 +19,7 @@ pub fn decimal(text: &str) -> Option<f64> {
     text.parse().ok().filter(|value: &f64| value.is_finite())
 }
 
-/// A whole number, possibly with thousands commas (`17,032`).
+/// Parses an integer with optional thousands separators (`17,032`).
 pub fn grouped_count(text: &str) -> Option<u64> {
     let mut groups = text.split(',');
     let first = groups.next()?;
@@ -34,7 +34,7 @@ pub fn grouped_count(text: &str) -> Option<u64> {
     text.replace(',', "").parse().ok()
 }
 
-/// Seconds in a duration as Go writes it: `1m40.5s`, `300ms`, `2h0m0s`.
+/// Parses a Go duration (`1m40.5s`, `300ms`, `2h0m0s`) into seconds.
 pub fn go_duration_seconds(text: &str) -> Option<f64> {
     let ns = go_duration::parse(text).ok()?;
     Some(ns as f64 / 1e9)

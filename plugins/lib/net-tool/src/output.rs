@@ -1,4 +1,4 @@
-//! The output of a finished command, and how it ended.
+//! The output and exit status of a finished command.
 
 use crate::{ErrorClass, ToolError};
 
@@ -7,32 +7,32 @@ pub enum Exit {
     Code(i32),
     /// Stopped by a signal, such as `SIGTERM`.
     Signal(String),
-    /// Stopped at its time limit.
+    /// Killed at its time limit.
     TimedOut,
-    /// Not known, as in results files without an exit status.
+    /// Unknown, as in results files without an exit status.
     #[default]
     Unknown,
 }
 
-/// Everything that a parser may use.
+/// The input of a parser.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Output {
-    /// Standard output, or both streams mixed where only one was kept.
+    /// Standard output, or both streams merged if they were not captured separately.
     pub stdout: String,
-    /// Standard error; empty where it was mixed into `stdout`.
+    /// Standard error; empty if it was merged into `stdout`.
     pub stderr: String,
     pub exit: Exit,
-    /// Arguments the client was run with, without the program; empty if not known. Used only for what the output
-    /// does not say itself, such as the unit of a table without header.
+    /// The client's arguments, without the program name; empty if unknown. Used only for information that the output
+    /// lacks, such as the unit of a table without a header.
     pub args: Vec<String>,
     /// True if a part of the output is missing, for example because of a size limit.
     pub clipped: bool,
 }
 
 impl Output {
-    /// Refuses output without reading a line of it: if the command was stopped by its limit or a signal, or if output
-    /// is missing. The tool's messages do not help in these cases: after a signal, newer tools exit with 0 and print
-    /// numbers.
+    /// Rejects the output without parsing it if the command timed out or was killed by a signal, or if output is
+    /// missing. The tool's messages do not help in these cases: after a signal, newer tools exit with 0 and print
+    /// results.
     pub fn check(&self) -> Result<(), ToolError> {
         match &self.exit {
             Exit::TimedOut => {
@@ -58,7 +58,7 @@ impl Output {
         Ok(())
     }
 
-    /// Refuses numbers if the tool exited with an error whose message is not known.
+    /// Rejects the results if the tool exited with a non-zero status. Used when no known error message was found.
     pub fn check_exit_code(&self) -> Result<(), ToolError> {
         match self.exit {
             Exit::Code(code) if code != 0 => {
@@ -77,14 +77,14 @@ impl Output {
         }
     }
 
-    /// Lines of standard output, then of standard error, without their line ends.
+    /// Lines of standard output, then of standard error, without line terminators.
     pub fn lines(&self) -> impl Iterator<Item = &str> {
         self.stdout.lines().chain(self.stderr.lines())
     }
 }
 
-/// Value of the last of these options in `args`: the next argument, or the rest of the same one (`--time=10`; for a
-/// single letter also `-l10`).
+/// Returns the value of the last occurrence of any of these options in `args`: the next argument, or the rest of the
+/// same argument (`--time=10`; for short options also `-l10`).
 pub fn option<'a>(args: &'a [String], names: &[&str]) -> Option<&'a str> {
     let mut value = None;
     for (index, arg) in args.iter().enumerate() {

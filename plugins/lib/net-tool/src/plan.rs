@@ -12,7 +12,7 @@ pub struct Command {
 }
 
 impl Command {
-    /// A command in the C locale, because parsers know its messages and numbers.
+    /// Creates a command that runs in the C locale, because the parsers expect its messages and number format.
     pub fn new<A: Into<String>>(program: &str, args: impl IntoIterator<Item = A>) -> Self {
         Self {
             program: program.to_owned(),
@@ -28,11 +28,11 @@ impl Command {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Purpose {
-    /// Agreeing on the test.
+    /// Negotiating the test.
     Control,
     /// The traffic of the test.
     Data,
-    /// Both.
+    /// Both negotiation and test traffic.
     ControlAndData,
 }
 
@@ -64,16 +64,16 @@ impl Port {
 pub enum Ready {
     /// The server accepts a TCP connection to this port, which is closed at once.
     Connect { port: u16 },
-    /// The server has printed a line with this text. For servers that take any connection for a client.
+    /// The server has printed a line with this text. For servers that treat every connection as a client.
     Line { text: String },
 }
 
-/// Whether the pods may be in a service mesh such as Istio.
+/// Whether the pods may run in a service mesh such as Istio.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Mesh {
-    /// Yes, as all traffic uses the listed ports.
+    /// Allowed, because all traffic uses the listed ports.
     Allowed,
-    /// No, for this reason: sidecars must not be injected.
+    /// Sidecars must not be injected. Holds the reason.
     Refused(&'static str),
 }
 
@@ -81,12 +81,12 @@ pub enum Mesh {
 pub struct Plan {
     /// The server's command, which runs until it is stopped.
     pub server: Command,
-    /// The client's command, which ends by itself. Its output is parsed.
+    /// The client's command, which exits on its own. Its output is parsed.
     pub client: Command,
     /// Every port that the server needs, for services and firewalls.
     pub ports: Vec<Port>,
     pub ready: Ready,
-    /// Shortest time limit for the client, in seconds. It includes the test, waiting for the server, and a margin.
+    /// Minimum time limit for the client, in seconds. It includes the test, waiting for the server, and a margin.
     pub time_limit_seconds: u32,
     /// True if a server serves only one client at a time, so that pairs of workers must not share it.
     pub one_client_at_a_time: bool,
@@ -97,7 +97,7 @@ pub struct Plan {
 pub struct ParamError {
     /// Name of the parameter in a configuration.
     pub key: String,
-    /// What is wrong, and what would be right.
+    /// Describes the problem and the valid values.
     pub message: String,
 }
 

@@ -1,4 +1,4 @@
-//! Commands in pods and pages of servers: the pods for them, their replies, and documents of these.
+//! Helpers for pod exec and HTTP fetch calls: waiting for pods and replies, and reporting replies as documents.
 
 use std::{
     cell::Cell,
@@ -10,23 +10,23 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::label;
 
-/// Once, at once.
+/// Runs a call once, immediately.
 pub const NOW: cluster::CallTimes = cluster::CallTimes {
     after_ms: 0,
     every_ms: 0,
 };
 
 const LOOK_MS: u64 = 200;
-/// The host keeps no longer document.
+/// The host does not store larger documents.
 const MOST_BYTES: usize = 4 << 20;
 
 thread_local! {
-    /// Packed documents, and bytes of them, for which the report still has room. An exporter must hold all of them twice in its
-    /// memory, and the other documents of the run need places, too.
+    /// Remaining report budget for packed documents, as a count and in bytes. An exporter must hold all of them in
+    /// memory twice, and the run's other documents also count towards the host's limit.
     static ROOM: Cell<(usize, usize)> = const { Cell::new((700, 64 << 20)) };
 }
 
-/// Waits for the next reply; the host limits the time of each call.
+/// Waits for the next reply. The host enforces a timeout on each call.
 pub fn reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
     loop {
         if let Some(reply) = call.next(60_000)? {
@@ -35,7 +35,7 @@ pub fn reply(call: &cluster::Call) -> Result<cluster::Reply, Failure> {
     }
 }
 
-/// Waits until so many pods of a namespace run, and returns them.
+/// Waits until at least `count` pods are running in a namespace, and returns them.
 pub fn running_pods(namespace: &str, count: usize, timeout_ns: u64) -> Result<Vec<Value>, Failure> {
     let end_ns = run::now_ns() + timeout_ns;
     let running = Scope::namespace(namespace).fields("status.phase=Running");
@@ -57,7 +57,7 @@ pub fn running_pods(namespace: &str, count: usize, timeout_ns: u64) -> Result<Ve
     }
 }
 
-/// Reports a document that is long, or no text.
+/// Reports a large or binary document in packed form.
 pub fn report_packed(name: &str, own: Label, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) {
     let (documents, bytes) = ROOM.get();
     match packed::pack(write) {

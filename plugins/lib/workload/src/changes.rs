@@ -1,22 +1,22 @@
-//! Changes of many objects at a pace.
+//! Rate-limited bulk operations on objects.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// Operations handed over in one call.
+/// Number of operations passed to the host in one call.
 const BATCH: usize = 64;
-/// Maximum number of operations at once in a bulk without a pace.
+/// Maximum number of concurrent operations in a bulk without a rate limit.
 const IN_FLIGHT: u32 = 50;
 
-/// A token bucket.
+/// A token-bucket rate limit.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Pace {
-    /// Objects a second; above 0.
+    /// Objects per second; greater than 0.
     pub per_sec: f64,
-    /// Objects that may be due at once; at least 1.
+    /// Burst size; at least 1.
     pub burst: u64,
 }
 
-/// A bulk at a pace; without one, as fast as the server takes it.
+/// Creates a bulk operation with a rate limit. Without a limit, it runs as fast as the server allows.
 pub fn bulk(name: impl Into<String>, pace: Option<Pace>) -> Bulk {
     match pace {
         Some(pace) => Bulk::new(
@@ -27,7 +27,7 @@ pub fn bulk(name: impl Into<String>, pace: Option<Pace>) -> Bulk {
     }
 }
 
-/// Runs operations at a pace. `total` only serves to show progress.
+/// Runs all operations at the given rate. `total` is only used to report progress.
 pub fn all(
     what: &str,
     pace: Option<Pace>,
@@ -52,14 +52,14 @@ pub fn all(
     bulk.finish()
 }
 
-/// A sentence about failed operations; none if all succeeded.
+/// Returns a message about the failed operations, or `None` if all succeeded.
 pub fn failures(what: &str, outcome: &BulkOutcome) -> Option<String> {
     let all = outcome.succeeded + outcome.failed;
     let why = outcome.messages.first().map_or("", String::as_str);
     (outcome.failed > 0).then(|| format!("{what}: {} of {all} failed: {why}", outcome.failed))
 }
 
-/// Number of failures of a class, such as `http/500` or `already-exists`.
+/// Returns the number of failures in an error class, such as `http/500` or `already-exists`.
 pub fn errors_of(outcome: &BulkOutcome, class: &str) -> u64 {
     let errors = outcome.errors.iter().filter(|one| one.key == class);
     errors.filter_map(|one| one.value.parse::<u64>().ok()).sum()

@@ -1,4 +1,4 @@
-//! Durations as Go reads them.
+//! Durations in Go's syntax.
 
 use std::borrow::Cow;
 
@@ -7,10 +7,10 @@ use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserializer, Error, Visitor};
 use serde::{Deserialize, Serialize};
 
-/// A duration in a workload: Go's spelling (`30m`, `1h30m`, `1.5s`) or a bare number of nanoseconds.
+/// A duration in a workload file: Go syntax (`30m`, `1h30m`, `1.5s`) or a bare number of nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub struct GoDuration {
-    /// Negative values can be read, but mean nothing to any key of a workload.
+    /// Negative values parse, but have no meaning for any workload key.
     pub ns: i64,
 }
 

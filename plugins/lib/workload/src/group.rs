@@ -1,14 +1,14 @@
-//! Objects of one kind that a benchmark creates together. One watch follows them until they run and are deleted.
+//! A group of objects of one kind that a benchmark creates together. One watch tracks them from creation to deletion.
 
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Problems, label, manifest, ms, readiness::Readiness};
 
-/// Between two looks for failed objects, while the others are waited for.
+/// Interval between checks for failed objects while waiting for the others.
 const LOOK_MS: u64 = 2_000;
-/// Time for the watch to tell of deletions that have ended.
+/// Time allowed for the watch to deliver the events of completed deletions.
 const NEWS_MS: u64 = 10_000;
-/// Objects named in a message.
+/// Maximum number of objects listed in a message.
 const MAX_NAMED: usize = 10;
 
 #[derive(Clone, Copy, Debug)]
@@ -17,13 +17,13 @@ pub struct GroupOptions<'a> {
     pub name: &'a str,
     pub kind: &'a manifest::Kind,
     pub readiness: &'a Readiness,
-    /// Empty = all namespaces, and objects without one.
+    /// Empty means all namespaces, including cluster-scoped objects.
     pub namespace: &'a str,
-    /// Label selector of these objects alone.
+    /// Label selector that matches only this group's objects.
     pub selector: &'a str,
-    /// Labels of all numbers in the report.
+    /// Labels for all of the group's metrics in the report.
     pub labels: &'a [Label],
-    /// True if the server generates the names. The time of each request is then unknown.
+    /// True if the server generates the names. The send time of each object's request is then unknown.
     pub has_generated_names: bool,
 }
 
@@ -31,22 +31,22 @@ pub struct Group {
     kind: manifest::Kind,
     readiness: Readiness,
     selector: String,
-    /// Empty for kinds without namespaces.
+    /// Empty for cluster-scoped kinds.
     namespace: String,
     tracker: Tracker,
     labels: Vec<Label>,
-    /// Start of latencies: `sent`, or `created` if the server generates the names.
+    /// The milestone that latencies are measured from: `sent`, or `created` if the server generates the names.
     base: &'static str,
-    /// Objects that the benchmark created, without those that were deleted before they ran. The benchmark counts them.
+    /// Number of objects created, excluding those deleted before they ran. The benchmark increments this count.
     pub created: u64,
     deleted: u64,
     never_ran: u64,
-    /// Created objects that are no longer waited for; see [`Group::give_up`].
+    /// Number of created objects that are no longer waited for; see [`Group::abandon_pending`].
     given_up: u64,
 }
 
 impl Group {
-    /// Returns when the watch has begun.
+    /// Starts tracking the group. Returns once the watch is established.
     pub fn start(options: &GroupOptions<'_>) -> Result<Self, Failure> {
         let (tracker, namespace) = follow(options)?;
         Ok(Self {
@@ -68,7 +68,7 @@ impl Group {
         })
     }
 
-    /// Empty for kinds without namespaces.
+    /// Empty for cluster-scoped kinds.
     pub fn namespace(&self) -> &str {
         &self.namespace
     }
@@ -81,12 +81,12 @@ impl Group {
         &self.labels
     }
 
-    /// Begins to delete all objects; returns the time of that, in nanoseconds from the start of the run.
+    /// Starts deleting all objects. Returns the time of the request, in nanoseconds since the start of the run.
     pub fn delete_all(&self) -> Result<u64, Failure> {
         run::progress("delete objects", 0, self.created);
         let asked_ns = run::now_ns();
         if self.kind.to_string() == "v1 Namespace" {
-            // The server cannot delete all namespaces of a selector with one request.
+            // The API server does not support deletecollection for namespaces.
             self.for_each_object(|object| cluster::delete_namespace(&object.name))?;
         } else {
             let within = Scope::namespace(&self.namespace).labels(&self.selector);
@@ -102,7 +102,7 @@ impl Group {
         crate::tracked::objects(&self.tracker).try_for_each(|object| each(&object))
     }
 
-    /// Number of objects that reached a milestone.
+    /// Returns the number of objects that have reached a milestone.
     pub fn reached(&self, milestone: &str) -> u64 {
         let counts = self.tracker.counts();
         let found = counts
@@ -112,7 +112,8 @@ impl Group {
         found.map_or(0, |count| count.reached)
     }
 
-    /// Waits until all objects run. Objects that fail, or are not ready at the deadline, are a problem and no error.
+    /// Waits until all objects are running. Objects that fail or are not ready by the deadline are added to `problems`;
+    /// they do not cause an error.
     pub fn wait_running(
         &self,
         deadline: u64,
@@ -158,7 +159,7 @@ impl Group {
         }
     }
 
-    /// Some creations failed: objects that do not come are not waited for.
+    /// Stops waiting for objects that never appeared. Call this after some creations have failed.
     pub fn forget_missing(&mut self) -> Result<(), Failure> {
         match crate::meanwhile::wait(&self.tracker, "created", self.created, LOOK_MS) {
             Err(failure) if failure.code == "interrupted" => return Err(failure),
@@ -167,7 +168,7 @@ impl Group {
         Ok(())
     }
 
-    /// Objects that did not run in time are not waited for again.
+    /// Excludes the objects that did not start running in time from later waits.
     pub fn give_up(&mut self) {
         let running = self.reached(&self.readiness.running);
         self.given_up = self.created.saturating_sub(running);
@@ -177,7 +178,7 @@ impl Group {
         self.created.saturating_sub(self.given_up)
     }
 
-    /// Some objects were deleted: those that never ran are no longer waited for.
+    /// Records that objects were deleted, and stops waiting for those that never ran.
     pub fn forget(&mut self, deleted: u64) -> Result<(), Failure> {
         self.deleted += deleted;
         if self.reached(&self.readiness.running) >= self.wanted() {
@@ -208,7 +209,7 @@ impl Group {
         Ok(())
     }
 
-    /// Reports the first ten objects that do not run, with their last milestones.
+    /// Reports the first ten objects that are not running, each with its last milestone.
     fn name_those_that_do_not_run(&self) {
         let milestones = &self.readiness.milestones;
         let Some(running) = milestones
@@ -236,7 +237,8 @@ impl Group {
         }
     }
 
-    /// Message of the first condition that is false. Those of pods say more than those of their owners.
+    /// Returns the message of the first false condition. Pods are checked first, because their conditions are more
+    /// informative than their owners'.
     fn reason(&self) -> Option<String> {
         let within = Scope::namespace(&self.namespace).labels(&self.selector);
         [Kind::new("v1", "Pod"), Kind::from(&self.kind)]
@@ -255,7 +257,8 @@ impl Group {
             })
     }
 
-    /// Waits until all objects are gone. Objects that are left at the deadline are a problem and no error.
+    /// Waits until all objects are deleted. Objects that remain at the deadline are added to `problems`; they do not
+    /// cause an error.
     pub fn wait_deleted(
         &self,
         deadline: u64,
@@ -281,7 +284,7 @@ impl Group {
         }
     }
 
-    /// Reports the times to all milestones but the deletion.
+    /// Reports the latency to every milestone except deletion.
     pub fn report_creation(&self) -> Result<(), Failure> {
         let milestones = &self.readiness.milestones;
         for milestone in milestones.iter().filter(|milestone| !milestone.on_deletion) {
@@ -311,7 +314,8 @@ impl Group {
         Ok(())
     }
 
-    /// Reports events and interruptions of the watch. Milestones during an interruption have no exact time.
+    /// Reports the number of watch events and reconnects. Milestones reached while the watch was disconnected have no
+    /// exact timestamp.
     pub fn report_watch(&self) {
         let counts = self.tracker.counts();
         run::report_metric("watch_events", counts.events as f64, "events", &self.labels);
@@ -323,7 +327,7 @@ impl Group {
         );
     }
 
-    /// Reports the times from the request that deleted all objects.
+    /// Reports deletion latencies, measured from the request that deleted all objects.
     pub fn report_deletion(&self, asked_ns: u64) -> Result<(), Failure> {
         let milestones = &self.readiness.milestones;
         let Some(deleted) = milestones
@@ -335,7 +339,7 @@ impl Group {
         let mut values = Vec::new();
         self.for_each_object(|object| {
             let stamp = object.stamps.get(deleted);
-            // Objects that churn deleted were gone before this request.
+            // Objects deleted by churn were gone before this request.
             let after = stamp.filter(|stamp| stamp.exact && stamp.received_ns >= asked_ns);
             values.extend(after.map(|stamp| stamp.received_ns - asked_ns));
             Ok(())
@@ -343,7 +347,7 @@ impl Group {
         run::report_distribution("deletion", &self.labels, &values);
         Ok(())
     }
-    /// Reports every object with its times, and ends the watch.
+    /// Reports every object with its timestamps, and stops the watch.
     pub fn finish(&self) {
         self.tracker.report_objects();
         self.report_watch();
@@ -351,7 +355,7 @@ impl Group {
     }
 }
 
-/// Returns the tracker and its namespace, which is empty for kinds without namespaces.
+/// Starts the tracker. Returns it with its namespace, which is empty for cluster-scoped kinds.
 fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
     let start = |namespace: &str| {
         let kind = Kind::from(options.kind);
@@ -365,7 +369,7 @@ fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
             "next",
             "install what defines the kind (for KubeVirt its operator), or try --sim kubevirt=true",
         )),
-        // Only the host knows which kinds live in no namespace: it refuses to look for them in one.
+        // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
         Err(refused) if refused.code == "invalid" => match start("") {
             Ok(tracker) => Ok((tracker, String::new())),
             Err(failure) if failure.code == "denied" => {
@@ -383,7 +387,8 @@ fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
     }
 }
 
-/// Names all grants that a group needs, where the host's refusal names only the one for the first request.
+/// Extends the grant suggested in a denial to all verbs that a group needs. The host names only the verb of the first
+/// request.
 fn with_all_verbs(mut denied: Failure) -> Failure {
     let all = "--grant 'list,watch,create,delete,deletecollection:";
     denied.message = denied.message.replace("--grant 'list:", all);

@@ -1,10 +1,10 @@
-//! What the benchmarks that run other tools' workload files have in common.
+//! Shared code for the benchmarks that run other tools' workload files.
 //!
 //! ```text
-//! text of a template → manifest → changes (a bulk at a pace) → Group (one watch) → running → measured → deleted
+//! template text → manifest → rate-limited bulk operation → Group (one watch) → running → measured → deleted
 //! ```
 //!
-//! [`readiness`] says when an object of a kind runs. Each benchmark reads its own format.
+//! [`readiness`] defines when an object of each kind counts as running. Each benchmark parses its own file format.
 
 mod calls;
 pub mod changes;
@@ -35,26 +35,26 @@ use kperf_sdk::{
     },
 };
 
-/// Problems of a run, a sentence each. The verdict says the first.
+/// The problems of a run, one sentence each. The benchmark's result message reports the first.
 #[derive(Debug, Default)]
 pub struct Problems(pub Vec<String>);
 
 impl Problems {
-    /// Adds a problem, and reports it as an error.
+    /// Adds a problem, and reports it as an error finding.
     pub fn add(&mut self, code: &str, message: String) {
         findings::error(code, &message);
         self.0.push(message);
     }
 }
 
-/// Longest time of [`catch_up`].
+/// Timeout of [`catch_up`].
 const CATCH_UP_NS: u64 = 2_000_000_000;
 
-/// Waits until trackers have seen what another watch has told already, as one can be behind the other. Call it before the
-/// trackers stop.
+/// Waits until trackers have received the events that another watch has already delivered, because one watch can lag
+/// behind another. Call this before stopping the trackers.
 ///
-/// Each tracker comes with a milestone and the least number of objects that reach it. The wait ends after two seconds, since
-/// some objects may never reach it.
+/// Each tracker is paired with a milestone and the minimum number of objects expected to reach it. The wait times out
+/// after two seconds, because some objects may never reach the milestone.
 pub fn catch_up<'t>(
     trackers: impl IntoIterator<Item = (&'t Tracker, &'t str, u64)>,
 ) -> Result<(), Failure> {
@@ -65,7 +65,7 @@ pub fn catch_up<'t>(
             let left_ms = ms(until_ns.saturating_sub(run::now_ns()));
             match tracker.wait(milestone, count, left_ms) {
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
-                // More objects were seen in the meantime.
+                // The tracker saw more objects during the wait.
                 Ok(()) if left_ms > 0 && tracker.counts().seen > count => {}
                 _ => break,
             }
@@ -74,7 +74,8 @@ pub fn catch_up<'t>(
     Ok(())
 }
 
-/// Reports times, preceded by the number of objects without one, which the host counts as missing.
+/// Reports a latency distribution, preceded by the number of objects without a sample, which the host counts as
+/// missing.
 pub fn report_times(name: &str, labels: &[Label], times_ns: &[u64], missing: usize) {
     if missing > 0 {
         let labels = [labels, &[label("transition", name)]].concat();
@@ -83,10 +84,11 @@ pub fn report_times(name: &str, labels: &[Label], times_ns: &[u64], missing: usi
     run::report_distribution(name, labels, times_ns);
 }
 
-/// Maximum number of variables that a message names.
+/// Maximum number of variables listed in a message.
 const MAX_TOLD: usize = 12;
 
-/// A sentence about variables that no template uses, which may be misspelt, with those in use.
+/// Returns a warning about variables that no template uses, which may be misspelt. The warning also lists the variables
+/// in use.
 pub fn unread<'v>(
     variables: impl Iterator<Item = &'v String>,
     read: &BTreeSet<String>,
@@ -107,7 +109,7 @@ pub fn unread<'v>(
     Some(message)
 }
 
-/// Nanoseconds as milliseconds, rounded up.
+/// Converts nanoseconds to milliseconds, rounding up.
 pub fn ms(ns: u64) -> u64 {
     ns.div_ceil(1_000_000)
 }
@@ -119,7 +121,7 @@ pub fn label(key: &str, value: impl Into<String>) -> Label {
     }
 }
 
-/// An error in a configuration that its schema accepts.
+/// Returns an error for a configuration that matches its schema but is still invalid.
 pub fn invalid(key: impl Into<String>, message: impl std::fmt::Display) -> Failure {
     let key = key.into();
     let message = format!("{key}: {message}");

@@ -1,4 +1,4 @@
-//! Objects as templates make them.
+//! Kubernetes manifests rendered from templates.
 
 use std::fmt;
 
@@ -13,7 +13,7 @@ pub struct Kind {
 }
 
 impl Kind {
-    /// Empty for the core group.
+    /// Returns the API group, which is empty for the core group.
     pub fn group(&self) -> &str {
         self.api_version
             .split_once('/')
@@ -28,7 +28,7 @@ impl fmt::Display for Kind {
 }
 
 impl Kind {
-    /// Empty texts stand for fields that the manifest lacks.
+    /// Fields that are missing from the manifest become empty strings.
     pub fn of(manifest: &Value) -> Self {
         let text = |key: &str| {
             manifest
@@ -49,12 +49,12 @@ impl From<&Kind> for kperf_sdk::benchmark::cluster::Kind {
     }
 }
 
-/// All documents of a YAML text but the empty ones.
+/// Parses all non-empty documents of a YAML stream.
 pub fn documents(text: &str) -> Result<Vec<Value>, String> {
     yaml::documents(text).map_err(|error| format!("is not YAML: {error}"))
 }
 
-/// The one object in a YAML text.
+/// Parses YAML that must contain exactly one object.
 pub fn only(text: &str) -> Result<Value, String> {
     let documents = documents(text)?;
     let count = documents.len();
@@ -71,7 +71,7 @@ pub fn only(text: &str) -> Result<Value, String> {
     }
 }
 
-/// Checks that a document is an object that can be created. The error continues a sentence that begins with the template.
+/// Checks that a document is an object that can be created. The caller prefixes the error with the template's name.
 pub fn check(object: &Value) -> Result<(), String> {
     let Some(fields) = object.as_object() else {
         return Err("does not render to an object".to_owned());
@@ -110,7 +110,7 @@ fn map_in<'o>(
     }
 }
 
-/// The mapping at a path, created if it is missing; none if another value is there.
+/// Returns the map at `path`, creating it if it is missing. Returns `None` if the path holds another type of value.
 pub fn fields_at<'o>(object: &'o mut Value, path: &[&str]) -> Option<&'o mut Map<String, Value>> {
     let mut at = object;
     for key in path {
@@ -122,7 +122,7 @@ pub fn fields_at<'o>(object: &'o mut Value, path: &[&str]) -> Option<&'o mut Map
     at.as_object_mut()
 }
 
-/// Adds labels to an object's own.
+/// Merges labels into an object's labels.
 pub fn add_labels<'l>(object: &mut Value, labels: impl IntoIterator<Item = (&'l str, &'l str)>) {
     if let Some(own) = fields_at(object, &["metadata", "labels"]) {
         let labels = labels.into_iter();
@@ -130,7 +130,7 @@ pub fn add_labels<'l>(object: &mut Value, labels: impl IntoIterator<Item = (&'l 
     }
 }
 
-/// Puts an object into a namespace unless it names one. An empty namespace removes the name.
+/// Sets an object's namespace unless it already has one. An empty `namespace` removes the field.
 pub fn place(object: &mut Value, namespace: &str) {
     let Some(metadata) = object.get_mut("metadata").and_then(Value::as_object_mut) else {
         return;

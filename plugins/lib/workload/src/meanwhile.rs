@@ -1,4 +1,5 @@
-//! Work that a measurement does while the benchmark waits. A plugin has one thread, so waits are cut into pieces.
+//! A background task that a measurement runs while the benchmark waits. Plugins are single-threaded, so waits are split
+//! into time slices.
 
 use std::cell::RefCell;
 
@@ -12,7 +13,7 @@ thread_local! {
     static WORK: RefCell<Option<Box<dyn FnMut()>>> = const { RefCell::new(None) };
 }
 
-/// The work must not wait by this module itself.
+/// Sets or clears the background task. The task must not call this module's wait functions.
 pub fn set(work: Option<Box<dyn FnMut()>>) {
     WORK.set(work);
 }
@@ -25,7 +26,8 @@ pub fn work() {
     WORK.with_borrow_mut(|work| work.iter_mut().for_each(|work| work()));
 }
 
-/// Calls `wait` with pieces of the time, and works between them, until `wait` says that it is done.
+/// Calls `wait` with one time slice after another, running the background task in between, until `wait` reports
+/// completion or the timeout expires.
 fn in_pieces<T>(timeout_ms: u64, mut wait: impl FnMut(u64) -> (T, bool)) -> T {
     if !is_set() {
         return wait(timeout_ms).0;
@@ -41,7 +43,7 @@ fn in_pieces<T>(timeout_ms: u64, mut wait: impl FnMut(u64) -> (T, bool)) -> T {
     }
 }
 
-/// As [`run::sleep`].
+/// Like [`run::sleep`], but runs the background task.
 pub fn sleep(ms: u64) -> Result<(), Failure> {
     in_pieces(ms, |ms| {
         let slept = run::sleep(ms);
@@ -50,7 +52,7 @@ pub fn sleep(ms: u64) -> Result<(), Failure> {
     })
 }
 
-/// As [`Tracker::wait`].
+/// Like [`Tracker::wait`], but runs the background task.
 pub fn wait(tracker: &Tracker, milestone: &str, count: u64, ms: u64) -> Result<(), Failure> {
     in_pieces(ms, |ms| {
         let waited = tracker.wait(milestone, count, ms);

@@ -4,7 +4,7 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::{Problems, ms};
 
-/// Creates a namespace that the run then owns. `rename` says where the user can choose another name.
+/// Creates a namespace that the run then owns. `name_setting` tells the user where to choose a different name.
 pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure> {
     cluster::create_namespace(name, labels).map_err(|failure| {
         if failure.code == "already-exists" {
@@ -17,7 +17,8 @@ pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure>
     })
 }
 
-/// Waits until deleted namespaces are gone. Namespaces that are left at the deadline are a problem and no error.
+/// Waits until deleted namespaces are gone. Namespaces that remain at the deadline are added to `problems`; they do not
+/// cause an error.
 pub fn wait_gone(names: &[String], deadline: u64, problems: &mut Problems) -> Result<(), Failure> {
     run::progress("wait for namespaces to go", 0, names.len() as u64);
     let left_ms = ms(deadline.saturating_sub(run::now_ns()));

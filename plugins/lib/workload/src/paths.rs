@@ -1,7 +1,7 @@
-//! Paths of the files that a workload names, relative to each other.
+//! Resolves the relative paths of files that a workload refers to.
 
-/// `path` below `directory`, also one that begins with `/`, as ClusterLoader2 joins them. Without `.` and `..` where they can
-/// be resolved.
+/// Joins `path` to `directory` as ClusterLoader2 does, even if `path` starts with `/`. Resolves `.` and `..` where
+/// possible.
 pub fn join(directory: &str, path: &str) -> String {
     let mut parts: Vec<&str> = Vec::new();
     for part in directory.split('/').chain(path.split('/')) {
@@ -17,7 +17,7 @@ pub fn join(directory: &str, path: &str) -> String {
     format!("{root}{}", parts.join("/"))
 }
 
-/// The directory of a path; empty if it is a bare name.
+/// Returns the parent directory of a path, which is empty for a bare file name.
 pub fn directory_of(path: &str) -> &str {
     path.rsplit_once('/').map_or("", |(directory, _)| directory)
 }

@@ -3,7 +3,7 @@
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// Operations in one call of the host.
+/// Number of operations passed to the host in one call.
 const CHUNK: usize = 100;
 
 /// Does nothing outside a dry run, where the host would perform the operations.
@@ -20,7 +20,7 @@ pub fn declare(context: &RunContext, operations: impl IntoIterator<Item = Operat
     }
 }
 
-/// A creation for [`declare`], which needs no complete manifest.
+/// Returns a create operation for [`declare`], which does not need a complete manifest.
 pub fn creation(kind: &Kind, namespace: &str) -> Operation {
     Operation::create(&json!({
         "apiVersion": kind.api_version,
@@ -33,7 +33,7 @@ pub fn namespace_creation() -> Operation {
     creation(&Kind::new("v1", "Namespace"), "")
 }
 
-/// Warns that the preview lacks objects. The dry run goes on, because a missing permission must not fail it.
+/// Warns that the preview is missing objects. The dry run continues, because a missing permission must not fail it.
 pub fn warn_incomplete(place: &str, failure: &Failure) {
     let reason = &failure.message;
     let message = format!("{place}: cannot list the objects that it would change: {reason}");

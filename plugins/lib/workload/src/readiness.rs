@@ -1,7 +1,7 @@
-//! What "running" means for each kind of object, as milestones a tracker can follow.
+//! Defines what "running" means for each kind of object, as milestones for a tracker.
 //!
-//! A phase may pass between two watch events. An object that runs was pending before, so the milestone of a phase holds in
-//! all later phases, too.
+//! An object may pass through a phase between two watch events. A running object must have been pending earlier, so the
+//! milestone of a phase also matches all later phases.
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::tracking::{self, TrackerOptions};
@@ -11,21 +11,23 @@ use serde_json::{Value, json};
 
 use crate::invalid;
 
-/// A condition on a field of an object, as a user writes it.
+/// A condition on a field of an object.
 #[derive(Clone, Debug, PartialEq, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct CheckConfig {
-    /// A JSON pointer with steps `[key=value]` into lists: `/status/conditions/[type=Ready]/status`.
+    /// A JSON pointer to the field. A `[key=value]` segment selects a list element:
+    /// `/status/conditions/[type=Ready]/status`.
     pub path: String,
-    /// The comparison that must hold.
+    /// The comparison operator.
     #[schemars(extend("enum" = ["exists", "absent", "equals", "not-equals", "one-of", "at-least", "at-most", "equals-field", "at-least-field"]))]
     pub op: String,
-    /// What to compare with: none for `exists` and `absent`, a list for `one-of`, a path for `…-field`.
+    /// The value to compare with: omitted for `exists` and `absent`, a list for `one-of`, and a path for `equals-field`
+    /// and `at-least-field`.
     #[serde(default)]
     pub value: Option<Value>,
 }
 
-/// A way to compare a field.
+/// A comparison operator.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Op {
     /// The field exists and is not null.
@@ -35,14 +37,14 @@ pub enum Op {
     Equals,
     NotEquals,
     OneOf,
-    /// The field is a number that is not below the value.
+    /// The field is a number greater than or equal to the value.
     AtLeast,
-    /// The field is a number that is not above the value.
+    /// The field is a number less than or equal to the value.
     AtMost,
     /// The field is equal to another field, whose path is the value.
     EqualsField,
-    /// The field is a number that is not below another field, whose path is the value. If the first field is absent, it
-    /// counts as 0.
+    /// The field is a number greater than or equal to another field, whose path is the value. If the first field is
+    /// absent, it counts as 0.
     AtLeastField,
 }
 
@@ -78,7 +80,7 @@ impl Op {
 /// A condition on a field.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Check {
-    /// A JSON pointer with steps `[key=value]`, which pick an element of a list.
+    /// A JSON pointer in which a `[key=value]` segment selects a list element.
     pub path: String,
     pub op: Op,
     /// Value or path to compare with; `None` for [`Op::Exists`] and [`Op::Absent`].
@@ -94,7 +96,7 @@ impl Check {
         }
     }
 
-    /// A check as the user wrote it.
+    /// Validates and converts a check from the user's configuration.
     pub fn from_config(check: &CheckConfig, key: &str) -> Result<Self, Failure> {
         let op = Op::ALL.into_iter().find(|op| op.name() == check.op);
         let Some(op) = op else {
@@ -131,7 +133,7 @@ impl Check {
 }
 
 impl Check {
-    /// `field` returns the value at a path of the object.
+    /// Evaluates the check. `field` returns the object's value at a path.
     pub fn holds(&self, field: &dyn Fn(&str) -> Option<Value>) -> bool {
         let (left, right) = (field(&self.path), self.value.as_ref());
         let other = || field(right?.as_str()?);
@@ -157,14 +159,14 @@ impl Check {
     }
 }
 
-/// Checks a path: `/a/b`, with `[key=value]` for a step into a list.
+/// Validates a path such as `/a/b`, in which `[key=value]` selects a list element.
 fn check_path(path: &str) -> Result<(), String> {
     if !path.starts_with('/') {
         return Err(format!(
             "{path:?} is not a path: it begins with /, as /status/phase"
         ));
     }
-    // A value in brackets may hold slashes.
+    // A value in brackets may contain slashes.
     let mut rest = path;
     while let Some(step) = rest.strip_prefix('/') {
         if let Some(inner) = step.strip_prefix('[') {
@@ -185,16 +187,16 @@ fn check_path(path: &str) -> Result<(), String> {
     Ok(())
 }
 
-/// A point in the life of an object.
+/// A point in an object's lifecycle.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Milestone {
     /// Name in reports.
     pub name: String,
     /// Conditions that must all hold. Without any, the milestone is reached as soon as the object is seen.
     pub checks: Vec<Check>,
-    /// Path of the field in which the object itself says when it reached the milestone, as RFC 3339.
+    /// Path of the field in which the object records when it reached the milestone, as an RFC 3339 timestamp.
     pub api_time: Option<String>,
-    /// True if the milestone is reached by deleting the object, whatever its checks say.
+    /// True if the milestone is reached when the object is deleted, regardless of its checks.
     pub on_deletion: bool,
 }
 
@@ -214,7 +216,7 @@ impl Milestone {
     }
 }
 
-/// The life of a kind of object.
+/// The lifecycle milestones of a kind of object.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Readiness {
     /// All milestones in order, from `created` to `deleted`.
@@ -226,7 +228,8 @@ pub struct Readiness {
 }
 
 impl Readiness {
-    /// The rules for an object that is to be created. The user's `checks` replace those for its kind.
+    /// Returns the rules for an object that is about to be created. The user's `checks` replace the defaults for its
+    /// kind.
     pub fn of(object: &Value, checks: Option<&[Check]>) -> Self {
         let text = |key: &str| object.get(key).and_then(Value::as_str).unwrap_or_default();
         let (group, kind) = match text("apiVersion").split_once('/') {
@@ -284,8 +287,8 @@ impl Readiness {
                 "bound",
                 &[],
             ),
-            // Other kinds of Kubernetes only hold data, and are ready when they exist. Their groups have no dot, or end
-            // in `k8s.io`.
+            // The other built-in kinds only hold data, and are ready as soon as they exist. Their groups have no dot,
+            // or end in `k8s.io`.
             (group, _) if !group.contains('.') || group.ends_with(".k8s.io") => {
                 Self::reaching(Vec::new(), "created", &[])
             }
@@ -298,7 +301,7 @@ impl Readiness {
         self.running == "created"
     }
 
-    /// Adds the milestones to what a tracker follows.
+    /// Adds the milestones to a tracker's options.
     pub fn of_tracker(&self, mut options: TrackerOptions) -> TrackerOptions {
         for known in &self.milestones {
             let mut milestone = tracking::Milestone::new(&known.name);
@@ -352,7 +355,7 @@ fn phase_is(phase: &str) -> Check {
     Check::new("/status/phase", Op::Equals, json!(phase))
 }
 
-/// True if the status is about the current specification.
+/// Returns a check that the status reflects the current generation of the spec.
 fn observed() -> Check {
     let generation = json!("/metadata/generation");
     Check::new("/status/observedGeneration", Op::AtLeastField, generation)
@@ -362,7 +365,7 @@ fn virtual_machine_instance() -> Readiness {
     let stamp = |phase: &str| {
         format!("/status/phaseTransitionTimestamps/[phase={phase}]/phaseTransitionTimestamp")
     };
-    // An instance that succeeded has run. One that failed may have failed in any phase.
+    // A VMI that succeeded must have been running. A failed VMI may have failed in any phase.
     let phases = ["Pending", "Scheduling", "Scheduled", "Running", "Succeeded"];
     let mut milestones: Vec<Milestone> = phases
         .iter()
@@ -388,8 +391,8 @@ fn pod() -> Readiness {
     ));
     let milestones = vec![
         when_condition("scheduled", "PodScheduled"),
-        // The pod's own `startTime` is when the kubelet accepted it, before images are pulled: take the start of a
-        // container instead. The first one in the list stands for all.
+        // The pod's `startTime` is when the kubelet accepted it, before images are pulled, so use a container's start
+        // time instead. The first container represents all of them.
         Milestone::new("running", phase(json!(["Running", "Succeeded"])))
             .at("/status/containerStatuses/0/state/running/startedAt"),
         Milestone::new("ready", ready).at(&condition("Ready", "lastTransitionTime")),
@@ -398,7 +401,7 @@ fn pod() -> Readiness {
     Readiness::reaching(milestones, "ready", &["failed"])
 }
 
-/// All replicas are ready; one if the object does not say how many.
+/// Ready when all replicas are ready. If the object has no `spec.replicas`, one replica is expected.
 fn replicas(object: &Value, ready: &str, observes: bool) -> Readiness {
     let asked = object
         .pointer("/spec/replicas")

@@ -1,8 +1,8 @@
-//! Reads what a tracker has kept of its objects.
+//! Reads the objects that a tracker has recorded.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// All objects, deleted ones included, in the order in which they were first seen.
+/// Returns all objects, including deleted ones, in the order in which they were first seen.
 pub fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
     let mut offset = 0;
     let pages = std::iter::from_fn(move || {
@@ -13,7 +13,7 @@ pub fn objects(tracker: &Tracker) -> impl Iterator<Item = Tracked> {
     pages.flatten()
 }
 
-/// The value of a captured field; null if the object has none.
+/// Returns the value of a captured field, or null if the object does not have it.
 pub fn capture(object: &Tracked, at: usize) -> Value {
     let json = object.captures.get(at).map_or("", String::as_str);
     serde_json::from_str(json).unwrap_or_default()

@@ -1,4 +1,4 @@
-//! What "running" means, on objects as servers show them.
+//! Tests the readiness rules against objects as API servers return them.
 
 use serde_json::{Value, json};
 use workload::readiness::Readiness;
@@ -15,7 +15,7 @@ fn field<'o>(object: &'o Value, path: &str) -> Option<&'o Value> {
     })
 }
 
-/// The milestones that hold of `object`, by the rules for `created`.
+/// Returns the milestones that `object` matches, using the rules derived from `created`.
 fn reached(created: &Value, object: &Value) -> Vec<String> {
     Readiness::of(created, None)
         .milestones

@@ -1,4 +1,4 @@
-//! Load on an HTTP echo server.
+//! Load test of an HTTP echo server.
 
 use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
@@ -8,19 +8,19 @@ use crate::load::{MAX_PAYLOAD_BYTES, params};
 use crate::{Kind, parse};
 
 params! {
-    /// Load on an HTTP echo server by fortio: requests a second and their latency.
+    /// HTTP load test with fortio against an echo server. Measures throughput (req/s) and latency.
     HttpParams, port: 8_080,
-    /// Path and query of the requests. fortio's server understands for example `/echo?status=503:20` and
+    /// Path and query of the requests. fortio's server supports, for example, `/echo?status=503:20` and
     /// `/echo?delay=5ms:50`.
     #[schemars(regex(pattern = "^/[!-~]{0,1023}$"))]
     path: String = "/echo".to_owned(),
-    /// Use each connection for many requests.
+    /// Reuse connections (HTTP keep-alive).
     keep_alive: bool = true,
-    /// Speak HTTP/2 instead of HTTP/1.1.
+    /// Use HTTP/2 instead of HTTP/1.1.
     http2: bool = false,
 }
 
-/// The largest answer that a path asks fortio's server for: `/echo?size=1024:10,524288:5`.
+/// The largest response size that a path requests from fortio's server, as in `/echo?size=1024:10,524288:5`.
 fn answer_bytes(path: &str) -> u32 {
     path.split(['?', '&'])
         .filter_map(|pair| pair.strip_prefix("size="))
@@ -31,10 +31,10 @@ fn answer_bytes(path: &str) -> u32 {
         .unwrap_or(0)
 }
 
-/// Size of the buffer in fortio's HTTP client, which takes the rest of a larger answer for the beginning of the next
-/// one.
+/// Default buffer size of fortio's HTTP client, which mistakes the remainder of a larger response for the start of the
+/// next response.
 const USUAL_BUFFER_KIB: u32 = 128;
-/// Room for the headers of an answer, and for the lengths of its chunks.
+/// Allowance for response headers and chunk lengths.
 const HEADERS_KIB: u32 = 16;
 
 /// fortio against its own HTTP echo server.

@@ -1,4 +1,4 @@
-//! The result of `-json -`.
+//! Parses the output of `-json -`.
 
 use std::collections::BTreeMap;
 
@@ -45,14 +45,14 @@ struct Document {
     duration_histogram: Histogram,
     #[serde(default)]
     exactly: u64,
-    /// Number of calls for each way to end.
+    /// Number of calls by return code.
     ret_codes: BTreeMap<String, u64>,
     socket_count: Option<u64>,
     bytes_sent: Option<u64>,
     bytes_received: Option<u64>,
 }
 
-/// Seconds.
+/// Latencies in seconds.
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
 struct Histogram {
@@ -73,7 +73,7 @@ struct Percentile {
     value: f64,
 }
 
-/// The one result among the objects of a text; `None` if there is none.
+/// Parses the single result among the scanned objects; `None` if there is no result.
 pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
     let mut results = Vec::new();
     for object in &found.objects {

@@ -1,8 +1,9 @@
-//! Load on TCP and HTTP echo servers by fortio: what to run, and how to read what it wrote.
+//! Load tests of TCP and HTTP echo servers with fortio: command lines and output parsing.
 //!
-//! The result is the JSON object of `-json -` or, without it, the text meant for people. Both stand among log lines,
-//! which are JSON objects themselves in newer versions. Versions 1.38 and 1.60 are known, and the JSON of versions
-//! without `RunType`. fortio exits with 0 even when every call failed, so what counts is how the calls ended.
+//! The result is the JSON object of `-json -` or, without that flag, the human-readable text. Both are mixed with log
+//! lines, which are JSON objects themselves in newer versions. Versions 1.38 and 1.60 are supported, as is the JSON of
+//! versions without `RunType`. fortio exits with 0 even if every call failed, so the return codes of the calls are
+//! checked.
 
 mod http;
 mod json;
@@ -24,7 +25,7 @@ pub(crate) enum Kind {
     Http,
 }
 
-/// Metrics of a run against one kind of server.
+/// Parses the metrics of a run that is expected to use the given protocol.
 fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
     output.check()?;
     if let Some(error) = log::usage(output).or_else(|| log::cut_payload(output)) {
@@ -33,7 +34,7 @@ fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
     let found = scan(&output.stdout);
     let run = match json::result(&found)? {
         Some(run) => run,
-        // If its first calls fail, fortio ends with a message instead of a result.
+        // If its first calls fail, fortio exits with a message instead of a result.
         None => match log::abort(output) {
             Some(error) => return Err(error),
             None => text_result(output)?,
@@ -48,7 +49,7 @@ fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
     Ok(metrics)
 }
 
-/// Reads the text for people, but only if no JSON was asked for: otherwise the JSON was lost.
+/// Parses the human-readable text, but only if JSON was not requested: otherwise the JSON was lost.
 fn text_result(output: &Output) -> Result<run::Run, ToolError> {
     let asked = output
         .args

@@ -1,8 +1,8 @@
-//! The parameters that both kinds of load have, and the commands that follow from them.
+//! The parameters that TCP and HTTP loads share, and the commands derived from them.
 
 use net_tool::{Command, Mesh, ParamError, Plan, Port, Purpose, Ready};
 
-/// Defines the parameters of one kind of load: those that both kinds have, and its own.
+/// Defines the parameters of a load: the shared parameters plus the protocol-specific fields passed to the macro.
 macro_rules! params {
     (
         $(#[$about:meta])* $name:ident, port: $port:literal,
@@ -12,35 +12,35 @@ macro_rules! params {
         #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
         #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
         pub struct $name {
-            /// How long to measure. With `requests`, the longest time that they may take.
+            /// Test duration. If `requests` is set, the maximum time that the requests may take.
             #[schemars(range(min = 1, max = 86_400))]
             pub duration_seconds: u32,
-            /// Stop after exactly this many requests, instead of after a time.
+            /// Stop after exactly this many requests instead of after a fixed duration.
             #[schemars(range(min = 1, max = 1_000_000_000_000_u64))]
             pub requests: Option<u64>,
-            /// Requests a second over all connections; 0 = as fast as possible.
+            /// Total request rate (req/s) across all connections; 0 = as fast as possible.
             #[schemars(range(min = 0, max = 1_000_000_000))]
             pub requests_per_second: f64,
-            /// Number of connections, each with one request at a time.
+            /// Number of connections, each with one request in flight at a time.
             #[schemars(range(min = 1, max = 10_000))]
             pub connections: u32,
-            /// Percentiles of latency to report, each above 0 and below 100.
+            /// Latency percentiles to report, each above 0 and below 100.
             #[schemars(length(min = 1, max = 100))]
             pub percentiles: Vec<f64>,
-            /// Width of the narrowest bucket of the latency histogram. Latencies below it cannot be told apart.
+            /// Width of the smallest bucket of the latency histogram. Lower latencies cannot be distinguished.
             #[schemars(range(min = 0.000_000_001, max = 1))]
             pub resolution_seconds: f64,
-            /// How long to wait for a connection and for an answer.
+            /// Timeout for connecting and for each response.
             #[schemars(range(min = 1, max = 3_600))]
             pub timeout_seconds: u32,
-            /// Size of what is sent to be echoed.
+            /// Size of the payload that is sent and echoed.
             #[schemars(range(min = 1, max = 268_435_456))]
             pub payload_bytes: Option<u32>,
             /// Spread the requests of different connections evenly.
             pub uniform: bool,
-            /// Vary the time between requests by 10 %.
+            /// Add 10% jitter to the interval between requests.
             pub jitter: bool,
-            /// Send faster after a delay, to keep the rate.
+            /// After a delay, send faster to catch up with the target rate.
             pub catch_up: bool,
             $($(#[$meta])* pub $own: $type,)*
             /// The server's port.
@@ -91,7 +91,7 @@ macro_rules! params {
 }
 pub(crate) use params;
 
-/// The parameters that both kinds of load have, without their names in a configuration.
+/// The parameters that TCP and HTTP loads share, independent of their configuration types.
 #[derive(Debug)]
 pub(crate) struct Load<'a> {
     pub(crate) duration_seconds: u32,
@@ -102,7 +102,7 @@ pub(crate) struct Load<'a> {
     pub(crate) resolution_seconds: f64,
     pub(crate) timeout_seconds: u32,
     pub(crate) payload_bytes: Option<u32>,
-    /// The largest answer that the URL asks for; 0 if it asks for no size.
+    /// The largest response size that the URL requests; 0 if it specifies no size.
     pub(crate) answer_bytes: u32,
     pub(crate) uniform: bool,
     pub(crate) jitter: bool,
@@ -110,11 +110,12 @@ pub(crate) struct Load<'a> {
     pub(crate) port: u16,
 }
 
-/// Additional time for starting and ending the tool, in seconds.
+/// Additional time for the tool to start and exit, in seconds.
 const MARGIN_SECONDS: u32 = 5;
-/// Largest payload that a user may ask for.
+/// Maximum payload size that a user may configure.
 pub(crate) const MAX_PAYLOAD_BYTES: u32 = 1 << 28;
-/// fortio cuts larger payloads to this size unless `-maxpayloadsizekb` allows more, and says so only in its log.
+/// fortio truncates larger payloads to this size unless `-maxpayloadsizekb` allows more, and reports that only in its
+/// log.
 const USUAL_PAYLOAD_BYTES: u32 = 256 << 10;
 
 impl Load<'_> {
@@ -123,7 +124,7 @@ impl Load<'_> {
         self.answer_bytes.max(self.payload_bytes.unwrap_or(0))
     }
 
-    /// The plan for a load. `extra` are the options of its kind. All options must come before the URL.
+    /// Builds the plan for a load. `extra` holds the protocol-specific options. All options must come before the URL.
     pub(crate) fn plan(
         &self,
         server: [&str; 2],
@@ -179,7 +180,7 @@ impl Load<'_> {
                 "disabled",
                 "-redirect-port",
                 "disabled",
-                // Without its pages and REST interface, the server cannot be made to send requests to other hosts.
+                // With its web UI and REST API disabled, the server cannot be made to send requests to other hosts.
                 "-ui-path",
                 "",
             ],
@@ -193,7 +194,7 @@ impl Load<'_> {
                 purpose: Purpose::ControlAndData,
             }],
             ready: Ready::Connect { port: self.port },
-            // A call that was sent at the end may still wait for its answer.
+            // A call that is sent at the very end may still have to wait for its response.
             time_limit_seconds: self.duration_seconds + 2 * self.timeout_seconds + MARGIN_SECONDS,
             one_client_at_a_time: false,
             mesh: Mesh::Allowed,

@@ -1,4 +1,4 @@
-//! Reads fortio's log. From 1.5x on each line is a JSON object, before that it is `time level file> text`.
+//! Parses fortio's log. From 1.5x on, each line is a JSON object; earlier versions print `time level file> text`.
 
 use net_tool::{ErrorClass, Output, ToolError};
 use serde::Deserialize;
@@ -10,7 +10,7 @@ struct Line {
     err: Option<String>,
 }
 
-/// The message with which fortio refuses its command line. The list of all options that follows is not read.
+/// Finds the message with which fortio rejects its command line. The option list that follows is ignored.
 pub(crate) fn usage(output: &Output) -> Option<ToolError> {
     const BEGINNINGS: [&str; 5] = [
         "flag provided but not defined:",
@@ -25,7 +25,7 @@ pub(crate) fn usage(output: &Output) -> Option<ToolError> {
         .map(|line| ToolError::new(ErrorClass::Usage, line))
 }
 
-/// fortio goes on with a smaller payload than was asked for, so that its numbers are those of another test.
+/// Detects that fortio continued with a smaller payload than requested, so that its results describe a different test.
 pub(crate) fn cut_payload(output: &Output) -> Option<ToolError> {
     output.lines().find_map(|line| {
         let (_, sizes) = line.split_once("Requested size ")?;
@@ -45,11 +45,11 @@ pub(crate) fn abort(output: &Output) -> Option<ToolError> {
     if let Some(class) = ErrorClass::of_message(last_words) {
         return Some(ToolError::new(class, last_words));
     }
-    // The last message often says only that there was an error. An earlier one has the cause.
+    // The final message is often generic. An earlier message has the cause.
     Some(reason(output).unwrap_or_else(|| ToolError::no_data(last_words)))
 }
 
-/// The first cause of a known kind in the log.
+/// The first logged error that has a known class.
 pub(crate) fn reason(output: &Output) -> Option<ToolError> {
     output.lines().filter_map(complaint).find_map(|words| {
         let class = ErrorClass::of_message(&words)?;

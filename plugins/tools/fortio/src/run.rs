@@ -1,4 +1,4 @@
-//! The calls of a run and their metrics, in whichever format fortio wrote them.
+//! The results of a run and their metrics, independent of fortio's output format.
 
 use net_tool::{ErrorClass, Metric, Metrics, Output, ToolError};
 
@@ -9,37 +9,38 @@ pub(crate) struct Run {
     pub(crate) kind: Kind,
     pub(crate) asked: Asked,
     pub(crate) duration_seconds: f64,
-    /// Number of calls. Like the times, it includes those that failed.
+    /// Number of calls. Like the latencies, it includes failed calls.
     pub(crate) calls: u64,
     pub(crate) calls_per_second: f64,
     pub(crate) min_seconds: f64,
     pub(crate) mean_seconds: f64,
     pub(crate) max_seconds: f64,
     pub(crate) stddev_seconds: f64,
-    /// Percentages, each with its time in seconds.
+    /// Pairs of percentile and latency in seconds.
     pub(crate) percentiles: Vec<(f64, f64)>,
-    /// How calls ended, each with the number of such calls. For HTTP a status or -1, for TCP `OK` or a message.
+    /// Number of calls by return code: a status or -1 for HTTP, `OK` or an error message for TCP.
     pub(crate) endings: Vec<(String, u64)>,
     pub(crate) sent_bytes: Option<u64>,
     pub(crate) received_bytes: Option<u64>,
-    /// Number of connections opened in all. If it is higher than asked for, some were lost.
+    /// Total number of connections opened. If it is higher than requested, some connections were lost.
     pub(crate) connections: Option<u64>,
 }
 
-/// The planned size of the run.
+/// The requested length of the run.
 #[derive(Debug)]
 pub(crate) enum Asked {
     Seconds(f64),
     Calls(u64),
-    /// The words in which fortio says that it was interrupted.
+    /// fortio's message that the run was interrupted.
     Interrupted(String),
     Unknown,
 }
 
-/// A run was interrupted if it is shorter than this share of what was asked for. fortio does not say so.
+/// A run counts as interrupted if it lasted less than this fraction of the requested duration. fortio does not report
+/// that.
 const WHOLE_RUN: f64 = 0.9;
 
-/// The plan allows 100 percentiles. If there are more than this, the output is damaged.
+/// The plan allows 100 percentiles. More than this limit indicates corrupt output.
 const MOST_PERCENTILES: usize = 1_000;
 
 impl Run {
@@ -93,7 +94,7 @@ impl Run {
                     let status: i64 = ending
                         .parse()
                         .map_err(|_| ToolError::malformed(format!("`{ending}` is no status")))?;
-                    // fortio takes 418 for a success, too.
+                    // fortio also counts 418 as a success.
                     (200..300).contains(&status) || status == 418
                 }
             };
@@ -104,7 +105,7 @@ impl Run {
         Ok(errors)
     }
 
-    /// Checks that all counts and times can come from one run, which finds most flipped digits.
+    /// Checks that the counts and latencies are consistent with each other, which detects most corrupted digits.
     fn check_numbers(&self) -> Result<(), ToolError> {
         if self.calls == 0 {
             return Err(ToolError::no_data("0 calls"));
@@ -125,7 +126,7 @@ impl Run {
             );
             return Err(ToolError::malformed(message));
         }
-        // Allow for rounding in sums of many times.
+        // Allow for rounding errors in sums of many latencies.
         let ordered = self.min_seconds <= self.mean_seconds * 1.01
             && self.mean_seconds <= self.max_seconds * 1.01;
         if !ordered {
@@ -148,7 +149,7 @@ impl Run {
         Err(ToolError::new(ErrorClass::Interrupted, message))
     }
 
-    /// Single failures are part of the result. A server that was never reached is an error.
+    /// Individual failures are part of the result. A server that was never reached is an error.
     fn check_errors(&self, errors: u64, output: &Output) -> Result<(), ToolError> {
         if errors == 0 {
             return Ok(());
@@ -160,7 +161,7 @@ impl Run {
             .max_by_key(|(_, calls)| *calls);
         let (ending, calls) =
             dominating.map_or(("", 0), |(ending, calls)| (ending.as_str(), *calls));
-        // For HTTP, fortio reports -1 whenever there is no answer. Only its log has the reason.
+        // For HTTP, fortio reports -1 whenever there is no response. Only its log has the reason.
         let reason = match self.kind {
             Kind::Http if ending == "-1" => log::reason(output),
             Kind::Http => None,

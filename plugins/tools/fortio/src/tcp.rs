@@ -1,4 +1,4 @@
-//! Load on a TCP echo server.
+//! Load test of a TCP echo server.
 
 use net_tool::{Host, Metric, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
@@ -8,7 +8,7 @@ use crate::load::params;
 use crate::{Kind, parse};
 
 params! {
-    /// Load on a TCP echo server by fortio: requests a second and their latency.
+    /// TCP load test with fortio against an echo server. Measures throughput (req/s) and latency.
     TcpParams, port: 8_078,
 }
 

@@ -1,4 +1,4 @@
-//! Reads the text for people, which goes to standard error: a sentence for each step, a histogram, and how calls ended.
+//! Parses the human-readable output on stderr: a line for each step, a histogram, and the return codes of the calls.
 
 use net_tool::number::{decimal, go_duration_seconds};
 use net_tool::{ErrorClass, Output, ToolError};
@@ -6,17 +6,17 @@ use net_tool::{ErrorClass, Output, ToolError};
 use crate::Kind;
 use crate::run::{Asked, Run, number};
 
-/// The last line has the rate with one decimal.
+/// The last line prints the rate rounded to one decimal.
 const RATE_ROUNDING: f64 = 0.05;
-/// Below this rate, the rounding changes a calculated duration by more than 5 %.
+/// Below this rate, rounding changes the derived duration by more than 5%.
 const LEAST_QUIET_RATE: f64 = 1.0;
 
 #[derive(Default)]
 struct Found<'a> {
     asked_seconds: Option<f64>,
-    /// True if there is a line `Starting at …` of the kind that `-quiet` leaves out, as it does `Ended after …`.
+    /// True if there is a `Starting at …` line of the kind that `-quiet` omits. `-quiet` also omits `Ended after …`.
     has_start: bool,
-    /// `Ended after …`: seconds, calls, calls a second.
+    /// `Ended after …`: seconds, calls, calls per second.
     ended: Option<(f64, u64, f64)>,
     /// `Aggregated Function Time`: calls, mean, standard deviation, minimum, maximum.
     times: Option<(u64, [f64; 4])>,
@@ -30,7 +30,7 @@ struct Found<'a> {
 
 pub(crate) fn result(output: &Output) -> Result<Run, ToolError> {
     let mut found = Found::default();
-    // Other histograms follow, with percentiles of their own.
+    // Other histograms follow, each with its own percentiles.
     let mut in_times = false;
     let mut known = false;
     for line in output.lines() {
@@ -83,7 +83,7 @@ pub(crate) fn result(output: &Output) -> Result<Run, ToolError> {
 
 impl Found<'_> {
     fn run(self) -> Result<Run, ToolError> {
-        // The last line repeats the number of calls. Without it, the text was cut off.
+        // The last line repeats the number of calls. If it is missing, the output was truncated.
         let all_done = self
             .all_done
             .ok_or_else(|| ToolError::truncated("the text ends before its last line"))?;
@@ -145,7 +145,8 @@ fn ended(text: &str) -> Option<(f64, u64, f64)> {
     ))
 }
 
-/// Seconds, calls and calls a second from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`: `-quiet` prints no duration.
+/// Derives seconds, calls and calls per second from `20 calls (plus 1 warmup) 0.969 ms avg, 20.0 qps`, because `-quiet`
+/// prints no duration.
 fn ended_quietly(
     text: &str,
     asked_seconds: Option<f64>,

@@ -1,4 +1,4 @@
-//! Cases that no captured output shows.
+//! Edge cases that the captured outputs do not cover.
 
 use fortio::{FortioHttp, FortioTcp};
 use net_tool::{ErrorClass, Exit, Metric, Output, Tool, ToolError};
@@ -62,7 +62,7 @@ fn how_a_run_ended_decides() {
             document("HTTP", "1s", 0, r#"{"503": 10}"#),
             ErrorClass::NoData,
         ),
-        // Only the log says why there was no answer, and it is missing here.
+        // Only the log explains a missing response, and there is no log here.
         (
             document("HTTP", "1s", 0, r#"{"-1": 10}"#),
             ErrorClass::NoData,
@@ -168,7 +168,7 @@ fn a_quiet_text_has_its_rate_in_the_last_line() {
         let metric = found.iter().find(|metric| metric.name == name);
         assert_eq!(metric.map(|metric| metric.value), Some(value));
     }
-    // 10 calls in 7 s are 1.43 a second.
+    // 10 calls in 7 s are 1.43 req/s.
     let rounded =
         |seconds: &str, rate: &str| http(text.replace("2s:", seconds).replace("5.0 qps", rate));
     let found = rounded("7s:", "1.4 qps").unwrap();
@@ -185,6 +185,6 @@ fn a_quiet_text_has_its_rate_in_the_last_line() {
         assert_eq!(error.class, ErrorClass::Usage);
         assert!(error.message.contains("-quiet"), "{error:?}");
     }
-    // A text that is not quiet has lost a line.
+    // Output with a `Starting at` line is not quiet, so the missing `Ended after` line is an error.
     assert!(http(format!("Starting at 5 qps\n{text}")).is_err());
 }

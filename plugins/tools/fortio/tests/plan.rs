@@ -1,4 +1,4 @@
-//! Tests the commands that follow from parameters.
+//! Tests the commands that are built from parameters.
 
 use fortio::{FortioHttp, FortioTcp, HttpParams, TcpParams};
 use net_tool::{Host, Mesh, Ready, Tool};
@@ -37,7 +37,7 @@ fn http_with_everything_before_the_url() {
     );
 }
 
-/// fortio sends 256 KiB where more is asked for, and says it in its log alone.
+/// By default, fortio truncates larger payloads to 256 KiB and reports that only in its log.
 #[test]
 fn large_payloads_are_allowed_on_both_sides() {
     let host = Host::new("worker-b").unwrap();

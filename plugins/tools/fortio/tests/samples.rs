@@ -1,4 +1,4 @@
-//! Captured outputs of fortio 1.38 and 1.60, whole and damaged.
+//! Captured outputs of fortio 1.38 and 1.60, intact and corrupted.
 
 use fortio::{FortioHttp, FortioTcp};
 

@@ -1,4 +1,4 @@
-//! Reads the output of `-J` and `--json-stream`.
+//! Parses the output of `-J` and `--json-stream`.
 
 use net_tool::{Metric, ToolError, json};
 use serde::Deserialize;
@@ -6,8 +6,8 @@ use serde::Deserialize;
 use crate::said;
 use crate::summary::{self, End, Start, metrics};
 
-/// The object that `-J` prints. Up to 3.13, `start` has some keys once for each stream, so that only the needed ones
-/// can be read.
+/// The object that `-J` prints. Up to 3.13, `start` repeats some keys for each stream, so only the required keys can be
+/// deserialised.
 #[derive(Debug, Deserialize)]
 struct Document {
     start: Option<Start>,
@@ -24,7 +24,7 @@ struct Event<'a> {
     data: &'a serde_json::value::RawValue,
 }
 
-/// The metrics in a text, `None` if there is no JSON in it.
+/// Parses the metrics in a text; `None` if it contains no JSON.
 pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
     let found = json::scan(text);
     let objects = match found.objects.as_slice() {
@@ -32,7 +32,7 @@ pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
         [once, again] if once == again => std::slice::from_ref(once),
         objects => objects,
     };
-    // An error reported by iperf3 counts, even if the rest of the text is damaged.
+    // An error reported by iperf3 takes precedence, even if the rest of the text is corrupt.
     let mut documents = Vec::new();
     let mut events = Vec::new();
     for object in objects {

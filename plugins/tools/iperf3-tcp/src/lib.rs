@@ -1,7 +1,7 @@
-//! Bandwidth between two hosts by iperf3: what to run, and how to read what it wrote.
+//! Measures the bandwidth between two hosts with iperf3: command lines and output parsing.
 //!
-//! The result is the JSON object of `-J`, the lines of `--json-stream` or, without either, the text meant for people,
-//! which has only three digits. Versions 3.7 to 3.21 are known. UDP runs are read as well.
+//! The result is the JSON object of `-J`, the lines of `--json-stream` or, without either flag, the human-readable
+//! text, which has only three significant digits. Versions 3.7 to 3.21 are supported. UDP runs are parsed as well.
 
 mod json;
 mod params;
@@ -27,7 +27,7 @@ impl Tool for Iperf3Tcp {
 
     fn parse(output: &Output) -> Result<Vec<Metric>, ToolError> {
         output.check()?;
-        // Look for messages in both streams: if they were mixed, all are in `stdout`.
+        // Search both streams for error messages: if the streams were merged, all messages are in `stdout`.
         if let Some(error) = output.lines().filter_map(message).min_by_key(class_of) {
             return Err(error);
         }
@@ -46,14 +46,14 @@ fn class_of(error: &ToolError) -> ErrorClass {
     error.class
 }
 
-/// The error in a line by which iperf3 says that it failed.
+/// Parses a line in which iperf3 reports an error.
 fn message(line: &str) -> Option<ToolError> {
-    // `--timestamps` puts a time before the line.
+    // `--timestamps` prefixes the line with a timestamp.
     let error = line.split_once("iperf3: error - ").map(|(_, words)| words);
     error.or_else(|| line.strip_prefix("iperf3: ")).map(said)
 }
 
-/// An error with iperf3's own words, which are the same in a line and in a JSON object.
+/// Classifies an iperf3 error message, which is the same in text and JSON output.
 fn said(words: &str) -> ToolError {
     let mut error = ToolError::said(words);
     // Up to 3.12, a failed name lookup is reported with the wrong errno.

@@ -1,4 +1,4 @@
-//! The parameters that a user can set, and the commands that follow from them.
+//! The parameters that a user can set, and the commands derived from them.
 
 use net_tool::{Host, Mesh, ParamError, Plan, Port, Purpose, Ready};
 use schemars::JsonSchema;
@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::command;
 
-/// Bandwidth between two hosts over TCP by iperf3.
+/// Measures the TCP bandwidth between two hosts with iperf3.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Params {
-    /// How long to measure. With `bytes`, the longest time that they may take.
+    /// Test duration. If `bytes` is set, the maximum time that the transfer may take.
     #[schemars(range(min = 1, max = 86_400))]
     pub duration_seconds: u32,
-    /// How long to send before measuring, to leave out TCP's slow start. Not with `bytes`.
+    /// Warm-up time that is excluded from the measurement, to skip TCP slow start. Ignored if `bytes` is set.
     #[schemars(range(min = 0, max = 60))]
     pub omit_seconds: u32,
     /// Number of parallel connections.
@@ -21,16 +21,16 @@ pub struct Params {
     pub streams: u32,
     /// Which side sends.
     pub direction: Direction,
-    /// Stop after this many bytes, instead of after a time.
+    /// Stop after this many bytes instead of after a fixed duration.
     #[schemars(range(min = 1))]
     pub bytes: Option<u64>,
-    /// Highest rate of each connection, in bits per second.
+    /// Maximum rate of each connection, in bits per second.
     #[schemars(range(min = 1))]
     pub bitrate_bits_per_second: Option<u64>,
     /// Size of each write, in bytes.
     #[schemars(range(min = 1, max = 1_048_576))]
     pub write_size_bytes: Option<u32>,
-    /// Socket buffer on both sides, in bytes.
+    /// Socket buffer size on both sides, in bytes.
     #[schemars(range(min = 1, max = 536_870_912))]
     pub window_bytes: Option<u32>,
     /// TCP maximum segment size, in bytes.
@@ -39,9 +39,9 @@ pub struct Params {
     /// TCP congestion control algorithm, such as `cubic`.
     #[schemars(regex(pattern = "^[a-z][a-z0-9_]{0,15}$"))]
     pub congestion_control: Option<String>,
-    /// Send without waiting for full segments.
+    /// Send without waiting for full segments (`TCP_NODELAY`).
     pub no_delay: bool,
-    /// How long to wait for the connection.
+    /// Connection timeout.
     #[schemars(range(min = 1, max = 600))]
     pub connect_timeout_seconds: u32,
     /// The server's port, for control and data.
@@ -58,7 +58,7 @@ pub enum Direction {
     Forward,
     /// The server sends.
     Reverse,
-    /// Both send at once. Each stream then has two connections.
+    /// Both sides send concurrently. Each stream then has two connections.
     Bidirectional,
 }
 
@@ -82,7 +82,7 @@ impl Default for Params {
     }
 }
 
-/// Additional time for starting and ending the tool, in seconds.
+/// Additional time for the tool to start and exit, in seconds.
 const MARGIN_SECONDS: u32 = 5;
 
 impl Params {
@@ -143,7 +143,8 @@ impl Params {
                 number: self.port,
                 purpose: Purpose::ControlAndData,
             }],
-            // The server takes any connection for a client, and reports an error if it closes at once.
+            // The server treats every connection as a client, and reports an error if the connection closes
+            // immediately.
             ready: Ready::Line {
                 text: format!("Server listening on {}", self.port),
             },

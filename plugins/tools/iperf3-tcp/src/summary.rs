@@ -1,4 +1,4 @@
-//! Reads the `end` part of a run, and makes metrics of it.
+//! Parses the `end` section of a run and converts it to metrics.
 
 use std::fmt;
 
@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde::de::{Deserializer, Error, MapAccess, Visitor};
 use serde_json::{Map, Value};
 
-/// The part of `start` that says what was asked for.
+/// The part of `start` that holds the requested test parameters.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Start {
@@ -17,7 +17,7 @@ pub(crate) struct Start {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default)]
 struct TestStart {
-    /// Duration in seconds; 0 if a number of bytes or blocks was asked for.
+    /// Duration in seconds; 0 if a number of bytes or blocks was requested.
     duration: Option<f64>,
 }
 
@@ -35,8 +35,8 @@ pub(crate) struct End {
     cpu_utilization_percent: Option<Cpu>,
 }
 
-/// Up to 3.10, the sums of both directions of `--bidir` have the same keys. Those for the client's own data come first; the
-/// others get the names here that newer versions use.
+/// Up to 3.10, the sums for both directions of `--bidir` have the same keys. The sums for the data that the client sent
+/// come first; the others are renamed here to the keys that newer versions use.
 pub(crate) fn both_directions<'de, D: Deserializer<'de>>(end: D) -> Result<Option<End>, D::Error> {
     struct Members;
 
@@ -103,7 +103,7 @@ struct Cpu {
     remote_system: f64,
 }
 
-/// A run was interrupted if it is shorter than this share of what was asked for.
+/// A run counts as interrupted if it lasted less than this fraction of the requested duration.
 const WHOLE_RUN: f64 = 0.9;
 
 /// The metrics of a run that reported no error.
@@ -142,7 +142,7 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
         let local = [cpu.host_total, cpu.host_user, cpu.host_system];
         let remote = [cpu.remote_total, cpu.remote_user, cpu.remote_system];
         for (name, parts) in [("cpu_local_percent", local), ("cpu_remote_percent", remote)] {
-            // All parts are 0 if the other side sent no report.
+            // All values are 0 if the peer sent no report.
             if parts.iter().any(|&part| part != 0.0) {
                 metrics.add(name, parts[0])?;
             }
@@ -151,7 +151,7 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
     Ok(metrics.finish())
 }
 
-/// Metrics of the other direction of `--bidir`.
+/// Adds the metrics for the reverse direction of `--bidir`.
 fn reverse(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
     let Some(received) = &end.sum_received_bidir_reverse else {
         return Ok(());
@@ -169,7 +169,7 @@ fn reverse(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
     metrics.add_some("reverse_retransmits", retransmits)
 }
 
-/// Metrics that only UDP has.
+/// Adds the UDP-only metrics.
 fn datagrams(metrics: &mut Metrics, sum: &Sum) -> Result<(), ToolError> {
     metrics.add_some("jitter_seconds", sum.jitter_ms.map(|ms| ms / 1e3))?;
     let (Some(lost), Some(packets)) = (known(sum.lost_packets), sum.packets) else {
@@ -180,8 +180,8 @@ fn datagrams(metrics: &mut Metrics, sum: &Sum) -> Result<(), ToolError> {
     metrics.add_some("lost_ratio", sum.lost_percent.map(|percent| percent / 1e2))
 }
 
-/// Round trip times of the streams on which this client sends. On the others it does not know the TCP state, and writes
-/// 0.
+/// Adds the round-trip times of the streams on which the client sends. For other streams the client does not know the
+/// TCP state, and reports 0.
 fn round_trips(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolError> {
     let sending: Vec<_> = streams
         .iter()
@@ -207,7 +207,7 @@ fn round_trips(metrics: &mut Metrics, streams: &[Stream]) -> Result<(), ToolErro
     metrics.add_some("rtt_max_seconds", most.map(|us| us / 1e6))
 }
 
-/// Metrics of UDP before 3.11: one direction, and with `--bidir` the other, too.
+/// Returns the metrics of a UDP run before 3.11, including the reverse direction of `--bidir`.
 fn sum_alone(
     mut metrics: Metrics,
     sum: &Sum,
@@ -235,18 +235,20 @@ fn whole(sum: &Sum, asked_seconds: Option<f64>) -> Result<(), ToolError> {
     }
 }
 
-/// A count, unless it is the -1 that stands for "unknown".
+/// Filters out the -1 that means "unknown".
 fn known(count: Option<f64>) -> Option<f64> {
     count.filter(|&count| count >= 0.0)
 }
 
-/// How much a rate may differ from bytes divided by time. Most flipped digits make a larger difference.
+/// Allowed relative difference between a rate and bytes divided by time. Most corrupted digits cause a larger
+/// difference.
 const ROUNDED: f64 = 0.01;
-/// The same if the time is the receiver's and the rate the sender's: one side ends up to some tens of milliseconds later.
+/// The tolerance if the time is the receiver's and the rate is the sender's: one side finishes up to tens of
+/// milliseconds later.
 const OTHER_TIME: f64 = 0.1;
 
 impl Sum {
-    /// Checks that rate, bytes and time fit together.
+    /// Checks that rate, bytes and time are consistent.
     fn check(&self, name: &str, most: f64) -> Result<(), ToolError> {
         if self.bytes == 0.0 && self.bits_per_second == 0.0 {
             return Ok(());
@@ -262,8 +264,8 @@ impl Sum {
         )))
     }
 
-    /// The rate of received datagrams, from a sum with the sender's bytes and rate and the receiver's losses. All datagrams
-    /// have the same size, so that the lost share can be subtracted from what was sent.
+    /// The receive rate, computed from a sum with the sender's bytes and rate and the receiver's losses. All datagrams
+    /// have the same size, so the lost fraction can be subtracted from the send rate.
     fn arrived(&self) -> Result<f64, ToolError> {
         self.check("sum", OTHER_TIME)?;
         let (Some(lost), Some(packets)) = (known(self.lost_packets), self.packets) else {

@@ -1,16 +1,16 @@
-//! Reads the text for people: interval rows, then totals per stream and, with several streams, `[SUM]`.
+//! Parses the human-readable output: interval rows, then totals per stream and, with several streams, `[SUM]`.
 //!
-//! `--timestamps` and `--title` put any text before each line.
+//! `--timestamps` and `--title` prefix each line with arbitrary text.
 
 use net_tool::{Metric, Metrics, ToolError, number::decimal};
 
-/// Number of brackets at which a row is looked for: a title or a time may have some, too.
+/// Maximum number of opening brackets to try as the start of a row: a title or timestamp may contain brackets too.
 const MOST_BRACKETS: usize = 4;
 
 struct Row<'a> {
     /// `[5]` or `[SUM]`.
     id: &'a str,
-    /// True for `[RX-C]`, the other direction of `--bidir`.
+    /// True for `[RX-C]`, the reverse direction of `--bidir`.
     reverse: bool,
     sends: bool,
     seconds: f64,
@@ -157,7 +157,7 @@ fn row(line: &str) -> Option<Row<'_>> {
     })
 }
 
-/// Bits in a unit. Units of bits are based on 1000, those of bytes on 1024.
+/// Bits per unit. Prefixes are powers of 1000 for bits, and powers of 1024 for bytes.
 fn bits_of(unit: &str) -> Option<f64> {
     let (prefix, step, bits) = match (unit.strip_suffix("bits"), unit.strip_suffix("Bytes")) {
         (Some(prefix), _) => (prefix, 1e3_f64, 1.0),
@@ -179,7 +179,7 @@ impl Row<'_> {
         }
     }
 
-    /// `0.006 ms  0/77 (0%)` after the rate of UDP.
+    /// Adds the UDP metrics that follow the rate: `0.006 ms  0/77 (0%)`.
     fn datagrams(&self, metrics: &mut Metrics) -> Result<(), ToolError> {
         let [jitter_ms, "ms", counts, _percent] = self.rest.as_slice() else {
             return Ok(());

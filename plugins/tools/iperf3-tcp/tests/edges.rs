@@ -1,4 +1,4 @@
-//! Cases that no captured output shows.
+//! Edge cases that the captured outputs do not cover.
 
 use iperf3_tcp::Iperf3Tcp;
 use net_tool::{ErrorClass, Exit, Metric, Output, Tool, ToolError};
@@ -136,7 +136,7 @@ fn a_stream_of_events_must_have_its_end() {
     assert_eq!(class(start), ErrorClass::Truncated);
     assert_eq!(class(&end), ErrorClass::Truncated);
     assert_eq!(class(&format!("{start}{end}{end}")), ErrorClass::Malformed);
-    // Some builds of 3.16 and 3.17 print one result twice; two results are none.
+    // Some builds of 3.16 and 3.17 print the same result twice; two different results are an error.
     assert_eq!(parse(&format!("{whole}{whole}")), parse(&whole));
     let other = whole.replace("1000", "2000").replace("4000", "8000");
     assert!(parse(&other).is_ok());

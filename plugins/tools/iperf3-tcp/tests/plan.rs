@@ -1,4 +1,4 @@
-//! Tests the commands that follow from parameters.
+//! Tests the commands that are built from parameters.
 
 use iperf3_tcp::{Iperf3Tcp, Params};
 use net_tool::{Host, Mesh, ParamError, Plan, Ready, Tool};

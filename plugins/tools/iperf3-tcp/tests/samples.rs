@@ -1,4 +1,4 @@
-//! Captured outputs of iperf3 3.9 to 3.21, whole and damaged.
+//! Captured outputs of iperf3 3.9 to 3.21, intact and corrupted.
 
 use iperf3_tcp::Iperf3Tcp;
 

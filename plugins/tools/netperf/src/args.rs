@@ -1,5 +1,5 @@
-//! Reads the client's arguments. Those before `--` are netperf's own, those after it the test's, and the same letter
-//! means different things.
+//! Parses the client's arguments. Arguments before `--` are global and arguments after it belong to the test; the same
+//! letter means different things in each group.
 
 use net_tool::number::decimal;
 use net_tool::option;
@@ -8,7 +8,7 @@ use net_tool::option;
 pub(crate) struct Args {
     global: Vec<String>,
     test: Vec<String>,
-    /// True if the arguments are known.
+    /// True if the arguments are available.
     pub(crate) known: bool,
 }
 
@@ -34,12 +34,13 @@ impl Args {
         }
     }
 
-    /// The seconds asked for; `None` also if a number of transactions or bytes was asked for (a negative `-l`).
+    /// The requested duration in seconds; also `None` if a number of transactions or bytes was requested (a negative
+    /// `-l`).
     pub(crate) fn seconds(&self) -> Option<f64> {
         option(&self.global, &["-l"]).and_then(decimal)
     }
 
-    /// Name of the test, in capitals.
+    /// Name of the test, in upper case.
     pub(crate) fn test(&self) -> Option<String> {
         option(&self.global, &["-t"]).map(str::to_uppercase)
     }
@@ -54,7 +55,7 @@ impl Args {
         option(&self.test, &["-b"]).is_some_and(|size| size != "0")
     }
 
-    /// The layout asked for and the selectors, in capitals.
+    /// The requested layout and the selectors, in upper case.
     pub(crate) fn selectors(&self) -> Option<(Layout, Vec<String>)> {
         [
             ("-k", Layout::KeyValue),

@@ -1,5 +1,5 @@
-//! Reads the classic table of each test: banner, titles, a blank line, one row of numbers. With `-P 0` there are only
-//! the numbers.
+//! Parses the classic table of each test: banner, headers, a blank line and one row of numbers. `-P 0` prints only the
+//! numbers.
 
 use net_tool::ToolError;
 
@@ -7,7 +7,7 @@ use crate::args::Args;
 use crate::fields::{Fields, Kind, is_numbers};
 use crate::message::{is_banner, is_remark};
 
-/// The result, `None` if the text is not laid out like this.
+/// Parses the result; `None` if the text has a different layout.
 pub(crate) fn read(
     text: &str,
     kind: Kind,
@@ -20,7 +20,7 @@ pub(crate) fn read(
         .filter(|line| !is_remark(line) && !is_banner(line) && !is_numbers(line))
         .collect();
     let own_titles = titles.iter().any(|line| line.contains("Socket"));
-    // Numbers under other titles, or with selected columns, are not this table.
+    // Numbers under other headers, or with selected columns, are not a classic table.
     if banner.is_some() && !own_titles || banner.is_none() && selected {
         return Ok(None);
     }
@@ -47,7 +47,7 @@ pub(crate) fn read(
     fields.classic = true;
     let cpu = match (kind, row.as_slice()) {
         (Kind::RequestResponse, [_, _, _, _, elapsed, rate, cpu @ ..]) => {
-            // A second row has the other side's socket sizes. Without it, the first row may be cut off.
+            // A second row has the peer's socket sizes. If it is missing, the first row may be truncated.
             if rows.get(place + 1).is_none_or(|next| next.len() != 2) {
                 return Err(ToolError::truncated("the second row is missing"));
             }

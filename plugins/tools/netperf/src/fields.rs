@@ -1,4 +1,4 @@
-//! A result as selectors and values, for all layouts.
+//! A result as a map from selectors to values, for all layouts.
 
 use std::collections::BTreeMap;
 
@@ -35,7 +35,7 @@ impl Fields {
         self.values.get(selector).map(String::as_str)
     }
 
-    /// A number; `None` where netperf writes -1 or nan, which mean "not measured".
+    /// Parses a number; `None` if netperf printed -1 or nan, which mean "not measured".
     pub(crate) fn number(&self, selector: &str) -> Result<Option<f64>, ToolError> {
         let Some(text) = self.text(selector) else {
             return Ok(None);
@@ -95,8 +95,8 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
     Ok(fields)
 }
 
-/// True if the last value of a text is complete. Editors save the last line without its end, so that this needs a
-/// closer look: numbers with a point have two digits after it, and the last number in a table of streams has a point.
+/// True if the last value of a text is complete. Editors may drop the final newline, so the value itself is checked:
+/// decimals have at least two fractional digits, and the last number in a stream table is a decimal.
 fn is_whole(text: &str, kind: Kind, has_keys: bool, last_selector: Option<&str>) -> bool {
     let last = text
         .rsplit([' ', '=', ',', '\n'])
@@ -110,13 +110,13 @@ fn is_whole(text: &str, kind: Kind, has_keys: bool, last_selector: Option<&str>)
     };
     match last.split_once('.') {
         Some((_, digits)) => digits.len() >= 2,
-        // A value with a point, cut off before it, looks like a whole number.
+        // A decimal that is truncated before its point looks like an integer.
         None if name.is_some_and(has_point) => false,
         None => has_keys || kind != Kind::Stream || last.parse::<u64>().is_err(),
     }
 }
 
-/// True for values that netperf writes with a point.
+/// True for selectors whose values netperf prints with a decimal point.
 fn has_point(name: &str) -> bool {
     const ENDS: [&str; 6] = [
         "_RATE",
@@ -129,7 +129,7 @@ fn has_point(name: &str) -> bool {
     ENDS.iter().any(|end| name.ends_with(end))
 }
 
-/// Refuses a run that is shorter than asked for. netperf does not mention that it was interrupted, for example by
+/// Rejects a run that is shorter than requested. netperf does not report that it was interrupted, for example by
 /// SIGINT.
 pub(crate) fn whole_run(fields: &Fields, args: &Args) -> Result<(), ToolError> {
     let elapsed = fields.number("ELAPSED_TIME")?;
@@ -142,7 +142,7 @@ pub(crate) fn whole_run(fields: &Fields, args: &Args) -> Result<(), ToolError> {
     Ok(())
 }
 
-/// Refuses numbers if netperf reported a failure in unknown words.
+/// Rejects the results if netperf failed with an unrecognised message.
 pub(crate) fn exit(output: &Output) -> Result<(), ToolError> {
     match output.exit {
         Exit::Code(_) => output.check_exit_code(),
@@ -150,7 +150,7 @@ pub(crate) fn exit(output: &Output) -> Result<(), ToolError> {
     }
 }
 
-/// `NAME=value`, the name in capitals.
+/// True for `NAME=value` with an upper-case name.
 pub(crate) fn is_key_value(line: &str) -> bool {
     key_value(line).is_some()
 }
@@ -181,8 +181,8 @@ fn key_values(text: &str) -> Result<Fields, ToolError> {
     Ok(fields)
 }
 
-/// Checks that all selected values are there; otherwise the text was cut off. netperf leaves out names that it does not
-/// know, so that only those used here count.
+/// Checks that all selected values are present; otherwise the output was truncated. netperf omits selectors that it
+/// does not know, so only the selectors that this crate uses are checked.
 fn complete(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
     let all = selectors.iter().any(|name| name == "ALL");
     let last_of_all = ["COMMAND_LINE"];

@@ -1,8 +1,8 @@
-//! Transactions and bandwidth between two hosts by netperf: what to run, and how to read what it wrote.
+//! Measures transaction rate and bandwidth between two hosts with netperf: command lines and output parsing.
 //!
-//! A result comes in one of four layouts: `NAME=value` lines (`-k`, which the plans ask for), comma separated with a
-//! line of titles (`-o`), columns under titles (`-O`), and the classic table of each test. With `-P 0` titles and units
-//! are left out; then, and only then, the client's arguments say what the numbers are. Version 2.7.1 is known.
+//! A result has one of four layouts: `NAME=value` lines (`-k`, which the plans request), comma-separated values with a
+//! header line (`-o`), columns with headers (`-O`), and the classic table of each test. `-P 0` omits headers and units;
+//! only in that case are the client's arguments used to interpret the values. Version 2.7.1 is supported.
 
 mod args;
 mod classic;

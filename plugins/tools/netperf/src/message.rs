@@ -1,8 +1,8 @@
-//! Reads the messages with which netperf fails. Some of them go to standard output.
+//! Recognises netperf's error messages. Some of them go to stdout.
 
 use net_tool::{ErrorClass, Output, ToolError};
 
-/// The message with which netperf ended, if it has one of the known kinds.
+/// Finds the error message that netperf exited with, if it has a known class.
 pub(crate) fn message(output: &Output) -> Option<ToolError> {
     output
         .lines()
@@ -15,12 +15,12 @@ pub(crate) fn message(output: &Output) -> Option<ToolError> {
         .min_by_key(|error| error.class)
 }
 
-/// True for lines that are not part of a result: interim reports, the remark about confidence, and blank lines.
+/// True for lines that are not part of a result: interim reports, the confidence warning and blank lines.
 pub(crate) fn is_remark(line: &str) -> bool {
     line.trim().is_empty() || line.starts_with("Interim result: ") || line.starts_with("!!!")
 }
 
-/// True for the first line of a run with titles, such as `MIGRATED TCP STREAM TEST from …`.
+/// True for the banner of a run with headers, such as `MIGRATED TCP STREAM TEST from …`.
 pub(crate) fn is_banner(line: &str) -> bool {
     line.contains(" TEST from ")
 }

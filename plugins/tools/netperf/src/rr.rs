@@ -1,4 +1,4 @@
-//! `TCP_RR`: requests and responses, one after another.
+//! `TCP_RR`: sequential request/response transactions.
 
 use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
@@ -8,11 +8,11 @@ use crate::args::Args;
 use crate::fields::{Fields, Kind, exit, read, whole_run};
 use crate::server::plan;
 
-/// Transactions a second and their latency between two hosts over one TCP connection by netperf.
+/// Measures the transaction rate and latency between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct RrParams {
-    /// How long to measure.
+    /// Test duration.
     #[schemars(range(min = 1, max = 86_400))]
     pub duration_seconds: u32,
     /// Size of a request.
@@ -21,12 +21,12 @@ pub struct RrParams {
     /// Size of a response.
     #[schemars(range(min = 1, max = 16_777_216))]
     pub response_bytes: u32,
-    /// Also measure how busy both hosts are.
+    /// Also measure the CPU utilisation of both hosts.
     pub cpu: bool,
-    /// The server's port for control.
+    /// The server's control port.
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// The server's port for the test's traffic.
+    /// The server's data port, for the test traffic.
     #[schemars(range(min = 1))]
     pub data_port: u16,
 }
@@ -44,11 +44,11 @@ impl Default for RrParams {
     }
 }
 
-/// netperf's `TCP_RR`. Results of `TCP_CRR`, which connects anew for each transaction, are read as well.
+/// netperf's `TCP_RR`. Results of `TCP_CRR`, which opens a new connection for each transaction, are parsed as well.
 #[derive(Clone, Copy, Debug)]
 pub struct TcpRr;
 
-/// Selectors of latencies in microseconds, each with its part of the metric's name.
+/// Latency selectors (in microseconds), each with its part of the metric name.
 const LATENCIES: [(&str, &str); 7] = [
     ("MIN_LATENCY", "min"),
     ("MEAN_LATENCY", "mean"),
@@ -81,7 +81,7 @@ impl Tool for TcpRr {
         if params.cpu {
             selectors.extend(["LOCAL_CPU_UTIL", "REMOTE_CPU_UTIL"]);
         }
-        // This value comes last, so that it is missing if the output was cut off.
+        // This value comes last, so that it is missing if the output is truncated.
         selectors.push("PROTOCOL");
         plan.client.args([
             "--".to_owned(),
@@ -128,7 +128,7 @@ impl Tool for TcpRr {
     }
 }
 
-/// Transactions a second. THROUGHPUT means something else if another unit was asked for.
+/// Transactions per second. THROUGHPUT has a different meaning if another unit was requested.
 fn rate(fields: &Fields) -> Result<f64, ToolError> {
     let rate = match fields.text("THROUGHPUT_UNITS") {
         Some("Trans/s") => fields.number("THROUGHPUT")?,

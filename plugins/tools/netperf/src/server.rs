@@ -1,14 +1,14 @@
-//! What the plans of all tests have in common.
+//! The part of the plan that all tests share.
 
 use net_tool::{Command, Host, Mesh, ParamError, Plan, Port, Ready};
 
-/// How long to wait for a connection, in seconds. netperf has no option for it.
+/// Connection timeout in seconds. netperf has no option for it.
 const CONNECT_SECONDS: u32 = 10;
 
-/// Additional time for starting and ending the tool, in seconds.
+/// Additional time for the tool to start and exit, in seconds.
 const MARGIN_SECONDS: u32 = 5;
 
-/// A plan in which the client still lacks the arguments of its test.
+/// Builds a plan without the client's test-specific arguments.
 pub(crate) fn plan(
     server: &Host,
     test: &str,

@@ -1,4 +1,4 @@
-//! `TCP_STREAM`: the client sends as many bytes as possible. `TCP_MAERTS`: the server does.
+//! `TCP_STREAM`: the client sends as fast as possible. `TCP_MAERTS`: the server sends instead.
 
 use net_tool::{Host, Metric, Metrics, Output, ParamError, Plan, Tool, ToolError};
 use schemars::JsonSchema;
@@ -8,29 +8,29 @@ use crate::args::Args;
 use crate::fields::{Fields, Kind, exit, read, whole_run};
 use crate::server::plan;
 
-/// Bandwidth between two hosts over one TCP connection by netperf.
+/// Measures the bandwidth between two hosts over one TCP connection with netperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct StreamParams {
-    /// How long to measure.
+    /// Test duration.
     #[schemars(range(min = 1, max = 86_400))]
     pub duration_seconds: u32,
     /// Which side sends.
     pub direction: Direction,
-    /// Size of each write, in bytes. By default that of the sender's socket buffer.
+    /// Size of each write, in bytes. Defaults to the size of the sender's socket buffer.
     #[schemars(range(min = 1, max = 16_777_216))]
     pub message_bytes: Option<u32>,
-    /// Socket buffer on both sides, in bytes; the system's by default.
+    /// Socket buffer size on both sides, in bytes. Defaults to the system setting.
     #[schemars(range(min = 1, max = 536_870_912))]
     pub socket_buffer_bytes: Option<u32>,
-    /// Send without waiting for full segments.
+    /// Send without waiting for full segments (`TCP_NODELAY`).
     pub no_delay: bool,
-    /// Also measure how busy both hosts are.
+    /// Also measure the CPU utilisation of both hosts.
     pub cpu: bool,
-    /// The server's port for control.
+    /// The server's control port.
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// The server's port for the test's traffic.
+    /// The server's data port, for the test traffic.
     #[schemars(range(min = 1))]
     pub data_port: u16,
 }
@@ -108,7 +108,7 @@ impl Tool for TcpStream {
         if params.cpu {
             selectors.extend(["LOCAL_CPU_UTIL", "REMOTE_CPU_UTIL"]);
         }
-        // This value comes last, so that it is missing if the output was cut off.
+        // This value comes last, so that it is missing if the output is truncated.
         selectors.push("PROTOCOL");
         client.args(["-k", &selectors.join(",")]);
         Ok(plan)
@@ -154,8 +154,8 @@ fn server_sends(fields: &Fields, args: &Args) -> Result<bool, ToolError> {
     Ok(args.test().is_some_and(|test| test == "TCP_MAERTS"))
 }
 
-/// Bits in the unit of THROUGHPUT. Units of bits are based on 1000, those of bytes on 1024. If the output does not name
-/// the unit, it is the one asked for, else 10^6 bits.
+/// Bits per unit of THROUGHPUT. Prefixes are powers of 1000 for bits, and powers of 1024 for bytes. If the output does
+/// not name the unit, the requested unit applies, or 10^6 bits by default.
 fn bits_of_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
     let Some(unit) = fields.text("THROUGHPUT_UNITS") else {
         if !fields.classic && !args.known {

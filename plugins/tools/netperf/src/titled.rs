@@ -1,5 +1,5 @@
-//! Reads the layouts of `-o` and `-O`: one row of values under titles, separated by commas or in columns. With `-P 0`
-//! there is only the row, and the arguments name its columns.
+//! Parses the layouts of `-o` and `-O`: one row of values under headers, comma-separated or in columns. `-P 0` prints
+//! only the row, and the arguments name its columns.
 
 use net_tool::ToolError;
 
@@ -7,7 +7,7 @@ use crate::args::Layout;
 use crate::fields::Fields;
 use crate::message::{is_banner, is_remark};
 
-/// Selectors that are used here and their titles, which `-O` spreads over several lines.
+/// The selectors that this crate uses and their column headers, which `-O` spreads over several lines.
 pub(crate) const TITLES: [(&str, &str); 19] = [
     ("THROUGHPUT", "Throughput"),
     ("THROUGHPUT_UNITS", "Throughput Units"),
@@ -33,10 +33,10 @@ pub(crate) const TITLES: [(&str, &str); 19] = [
     ("BURST_SIZE", "Initial Burst Requests"),
 ];
 
-/// netperf has titles of up to four lines.
+/// netperf prints headers of up to four lines.
 const MOST_TITLE_LINES: usize = 8;
 
-/// The result, `None` if the text is not laid out like this.
+/// Parses the result; `None` if the text has a different layout.
 pub(crate) fn read(
     text: &str,
     selectors: Option<&(Layout, Vec<String>)>,
@@ -110,8 +110,8 @@ fn cells(line: &str) -> Vec<&str> {
     .collect()
 }
 
-/// Finds the columns of a table. A column begins where its value does. Its title is the text above the value, from top
-/// to bottom.
+/// Splits a table into columns. A column starts where its value starts. Its header is the text above the value, from
+/// top to bottom.
 fn columns<'a>(titles: &[&str], row: &'a str) -> Vec<(String, &'a str)> {
     let mut starts: Vec<usize> = Vec::new();
     let mut before = b' ';

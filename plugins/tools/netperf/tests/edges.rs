@@ -1,4 +1,4 @@
-//! Cases that no captured output shows.
+//! Edge cases that the captured outputs do not cover.
 
 use net_tool::{ErrorClass, Exit, Metric, Output, Tool, ToolError};
 use netperf::{TcpRr, TcpStream};
@@ -113,12 +113,12 @@ fn a_missing_selector_is_a_cut() {
         class(TcpRr::parse(&output(text, args))),
         Some(ErrorClass::Truncated)
     );
-    // netperf leaves out names that it does not know.
+    // netperf omits selectors that it does not know.
     let args = "-t TCP_RR -- -k THROUGHPUT,THROUGHPUT_UNITS,NO_SUCH";
     assert!(TcpRr::parse(&output(text, args)).is_ok());
 }
 
-/// Editors save a last line without its end, and then a cut value must not be taken for a whole one.
+/// Editors may drop the final newline, and a truncated last value must still be detected.
 #[test]
 fn a_last_value_that_is_cut_before_its_point_is_a_cut() {
     let args = "-t TCP_RR -- -k THROUGHPUT_UNITS,THROUGHPUT";
@@ -147,7 +147,7 @@ fn numbers_without_titles_take_unit_and_order_from_the_arguments() {
     let args = "-P 0 -- -o THROUGHPUT,THROUGHPUT_UNITS,ELAPSED_TIME";
     let found = TcpStream::parse(&output("2,10^9bits/s,1.00\n", args)).unwrap();
     assert_eq!(value(&found, "bandwidth_bits_per_second"), Some(2e9));
-    // Too few values, and values that neither titles nor arguments explain.
+    // Too few values, and values that neither headers nor arguments identify.
     assert!(TcpStream::parse(&output("2,10^9bits/s\n", args)).is_err());
     assert!(TcpStream::parse(&output("2,10^9bits/s,1.00\n", "")).is_err());
 }

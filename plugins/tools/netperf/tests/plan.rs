@@ -1,4 +1,4 @@
-//! Tests the commands that follow from parameters.
+//! Tests the commands that are built from parameters.
 
 use net_tool::{Host, Mesh, Ready, Tool};
 use netperf::{Direction, RrParams, StreamParams, TcpRr, TcpStream};

@@ -1,4 +1,4 @@
-//! Captured outputs of netperf 2.7.1, whole and damaged.
+//! Captured outputs of netperf 2.7.1, intact and corrupted.
 
 use netperf::{TcpRr, TcpStream};
 

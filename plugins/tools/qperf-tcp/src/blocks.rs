@@ -1,4 +1,4 @@
-//! Reads the blocks of an output: `NAME:` at the start of a line, then indented rows `name  =  value unit`.
+//! Parses the blocks of qperf's output: `NAME:` at the start of a line, then indented rows `name  =  value unit`.
 
 use std::collections::BTreeMap;
 
@@ -35,13 +35,14 @@ impl Block<'_> {
     }
 }
 
-/// All tests in an output. Any line that is not qperf's is an error.
+/// Parses all test blocks. Any line that qperf would not print is an error.
 pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
     if let Some(error) = message(output) {
         return Err(error);
     }
     let text = output.stdout.trim_end();
-    // Editors save the last line without its end. A value with its unit is complete; counts and versions have no unit.
+    // Editors may drop the final newline. A value that ends with its unit is complete; counts and versions have no
+    // unit.
     let is_whole = text
         .rsplit('\n')
         .next()
@@ -81,7 +82,7 @@ pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
     Ok(blocks)
 }
 
-/// The message with which qperf ended.
+/// Finds the error message that qperf exited with.
 fn message(output: &Output) -> Option<ToolError> {
     output
         .lines()

@@ -1,6 +1,6 @@
-//! Bandwidth and one-way latency between two hosts by qperf: what to run, and how to read what it wrote.
+//! Measures bandwidth and one-way latency between two hosts with qperf: command lines and output parsing.
 //!
-//! qperf writes text only, its errors included, all to standard output. Version 0.4.11 is known.
+//! qperf prints only text, and prints everything to stdout, including errors. Version 0.4.11 is supported.
 
 mod blocks;
 mod params;
@@ -54,7 +54,7 @@ impl Tool for QperfTcp {
         if metrics.is_empty() {
             let tests = strangers.join(", ");
             return Err(match strangers.as_slice() {
-                // `conf` prints settings and `quit` ends the server.
+                // `conf` prints settings and `quit` stops the server.
                 ["conf" | "quit", ..] => ToolError::no_data(format!("{tests} measures nothing")),
                 _ => ToolError::malformed(format!("{tests}: neither tcp_bw nor tcp_lat")),
             });
@@ -77,7 +77,7 @@ fn bandwidth(
         .collect();
     let rate = main(block, "bw", units::bits_per_second, exit)?;
     metrics.add_labelled("bandwidth_bits_per_second", rate, &label)?;
-    // With `-un` rows are named after the node (`loc`, `rem`), else after its part (`send`, `recv`).
+    // With `-un`, rows are named after the node (`loc`, `rem`), otherwise after its role (`send`, `recv`).
     for (name, rows) in [
         ("sent_bytes", ["send_bytes", "loc_send_bytes"]),
         ("received_bytes", ["recv_bytes", "rem_recv_bytes"]),
@@ -111,7 +111,7 @@ fn latency(
     of_both(metrics, block, size.as_deref(), cpus)
 }
 
-/// Metrics that both tests report. The label `test` tells them apart.
+/// Adds the metrics that both tests report. The label `test` distinguishes them.
 fn of_both(
     metrics: &mut Metrics,
     block: &Block<'_>,
@@ -141,7 +141,7 @@ fn of_both(
     Ok(())
 }
 
-/// The main value of a test. Its row exists even if rows with the value 0 are left out.
+/// The main value of a test. Its row is present even if qperf omits other rows with the value 0.
 fn main(
     block: &Block<'_>,
     row: &str,
@@ -161,7 +161,7 @@ fn main(
     }
 }
 
-/// The message size in bytes, which distinguishes the rounds of a loop.
+/// The message size in bytes, which distinguishes the iterations of a loop.
 fn loop_label(block: &Block<'_>, repeated: bool) -> Result<Option<String>, ToolError> {
     if !repeated {
         return Ok(None);

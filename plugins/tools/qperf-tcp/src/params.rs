@@ -1,35 +1,35 @@
-//! The parameters that a user can set, and the commands that follow from them.
+//! The parameters that a user can set, and the commands derived from them.
 
 use net_tool::{Command, Host, Mesh, ParamError, Plan, Port, Ready};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-/// Bandwidth and one-way latency between two hosts over TCP by qperf.
+/// Measures TCP bandwidth and one-way latency between two hosts with qperf.
 #[derive(Clone, Debug, PartialEq, Deserialize, Serialize, JsonSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields, default)]
 pub struct Params {
-    /// What to measure, one after the other.
+    /// The tests to run, in order.
     #[schemars(length(min = 1, max = 2))]
     pub tests: Vec<Test>,
-    /// How long to measure in each test.
+    /// Duration of each test.
     #[schemars(range(min = 1, max = 86_400))]
     pub duration_seconds: u32,
-    /// Size of a message of the bandwidth test.
+    /// Message size for the bandwidth test.
     #[schemars(range(min = 1, max = 1_073_741_824))]
     pub bandwidth_message_bytes: u32,
-    /// Size of a message of the latency test.
+    /// Message size for the latency test.
     #[schemars(range(min = 1, max = 1_073_741_824))]
     pub latency_message_bytes: u32,
-    /// How long to keep trying to connect.
+    /// How long to retry connecting.
     #[schemars(range(min = 1, max = 600))]
     pub connect_timeout_seconds: u32,
-    /// How long to wait for an answer of the other side.
+    /// Timeout for a response from the peer.
     #[schemars(range(min = 1, max = 600))]
     pub answer_timeout_seconds: u32,
-    /// The server's port for control.
+    /// The server's control port.
     #[schemars(range(min = 1))]
     pub port: u16,
-    /// The server's port for the tests' traffic.
+    /// The server's data port, for the test traffic.
     #[schemars(range(min = 1))]
     pub data_port: u16,
 }
@@ -40,7 +40,7 @@ pub struct Params {
 pub enum Test {
     /// `tcp_bw`: bandwidth from client to server.
     Bandwidth,
-    /// `tcp_lat`: half of a round trip.
+    /// `tcp_lat`: one-way latency (half of a round trip).
     Latency,
 }
 
@@ -61,7 +61,7 @@ impl Default for Params {
 
 const PROGRAM: &str = "qperf";
 
-/// Additional time for starting and ending the tool, in seconds.
+/// Additional time for the tool to start and exit, in seconds.
 const MARGIN_SECONDS: u32 = 5;
 
 impl Params {
@@ -79,7 +79,7 @@ impl Params {
             "-ws".to_owned(),
             self.connect_timeout_seconds.to_string(),
         ]);
-        // These options print whole numbers in the smallest units, and rows with CPU use, bytes and messages.
+        // These options print integers in the smallest units, and rows with CPU usage, bytes and messages.
         client.args(["-uu", "-v", "-vvs"]);
         let mut time_limit_seconds = self.connect_timeout_seconds + MARGIN_SECONDS;
         for test in &self.tests {
@@ -95,7 +95,7 @@ impl Params {
             server: Command::new(PROGRAM, ["-lp", &port]),
             client,
             ports: Port::control_and_data(self.port, self.data_port)?,
-            // For a bare connection the server starts a child process, which ends with the connection.
+            // For a bare connection the server starts a child process, which exits when the connection closes.
             ready: Ready::Connect { port: self.port },
             time_limit_seconds,
             one_client_at_a_time: true,

@@ -1,10 +1,10 @@
-//! Values with qperf's units, in base units.
+//! Converts values in qperf's units to base units.
 //!
-//! A comma in a number separates thousands and stands only in counts; anywhere else it is not qperf's.
+//! A comma is a thousands separator and appears only in counts; anywhere else it is invalid.
 
 use net_tool::number::{decimal, grouped_count};
 
-/// Readers for all kinds of values.
+/// Parsers for all kinds of values.
 pub(crate) const ALL: [fn(&str) -> Option<f64>; 5] =
     [bits_per_second, bytes, seconds, per_second, percent_of_core];
 

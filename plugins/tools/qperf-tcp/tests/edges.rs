@@ -1,4 +1,4 @@
-//! Cases that no captured output shows.
+//! Edge cases that the captured outputs do not cover.
 
 use net_tool::{ErrorClass, Exit, Output, Tool};
 use qperf_tcp::QperfTcp;

@@ -1,4 +1,4 @@
-//! Captured outputs of qperf 0.4.11, whole and damaged.
+//! Captured outputs of qperf 0.4.11, intact and corrupted.
 
 use qperf_tcp::QperfTcp;
 

@@ -6,7 +6,7 @@ fn written<T: Serialize>(value: &T) -> String {
     String::from_utf8(bytes).unwrap()
 }
 
-/// What Go's `json.Marshal` prints for each.
+/// The expected values are the output of Go's `json.Marshal`.
 #[test]
 fn floats_are_go_s() {
     for (value, text) in [

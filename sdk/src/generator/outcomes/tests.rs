@@ -33,6 +33,6 @@ fn empty_columns_are_zero_and_captures_are_cut_from_the_arena() {
     assert_eq!(all[0].captured, b"[1]");
     assert_eq!((all[0].value(0), all[0].value(1)), (1.into(), Value::Null));
     assert_eq!(all[1].captured, b"");
-    // The length is beyond the end of the arena: this must not panic, and returns what is there.
+    // A length beyond the end of the arena must not panic, and returns the remaining bytes.
     assert_eq!(all[2].captured, b"[22]");
 }

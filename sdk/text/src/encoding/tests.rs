@@ -2,7 +2,7 @@ use super::*;
 
 const TEXT: &str = "a: ü\nb: \u{1f600}\n";
 
-/// The same text in all encodings that editors, shells and programs use.
+/// Encodes `text` in every supported encoding, with and without a BOM, and with both kinds of line endings.
 fn saved(text: &str) -> Vec<Vec<u8>> {
     let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| -> Vec<u8> {
         text.encode_utf16().flat_map(bytes).collect()

@@ -30,7 +30,7 @@ pub(super) const CASES: &[Case] = &[
     Case::new("apply: dry run", dry_run),
 ];
 
-/// Applies a ConfigMap `a` of this data.
+/// Applies a ConfigMap named `a` with this data.
 fn apply<'a>(api: &'a Api, ns: &Namespace<'_>, manager: &str, data: Value) -> Call<'a> {
     api.apply(ns.core("configmaps/a"), manager, &configmap("a", data))
 }
@@ -117,7 +117,7 @@ fn shared(api: &Api) -> anyhow::Result<()> {
             .send()?
             .is("/data/k", "1")?;
     }
-    // A field goes with its last owner.
+    // A field is removed when its last owner stops applying it.
     apply(api, &ns, "one", json!({}))
         .ok(200)?
         .is("/data/k", "1")?;

@@ -1,4 +1,4 @@
-//! Creation.
+//! Creating objects.
 
 use serde_json::json;
 
@@ -47,7 +47,7 @@ fn generate_name(api: &Api) -> anyhow::Result<()> {
         "made- and five characters, another time others",
         first.starts_with("made-") && first.len() == 10 && first != second,
     )?;
-    // A name wins over its prefix.
+    // `name` takes precedence over `generateName`.
     api.post(
         ns.core("configmaps"),
         &json!({"metadata": {"name": "own", "generateName": "made-"}}),

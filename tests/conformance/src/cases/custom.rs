@@ -15,7 +15,7 @@ pub(super) const CASES: &[Case] = &[
     Case::new("custom: values of other types", wrong_types),
 ];
 
-/// A definition for one case, deleted with all its objects when dropped.
+/// A CRD for one case. Dropping it deletes the CRD and all its objects.
 struct Definition<'a> {
     api: &'a Api,
     group: String,
@@ -26,10 +26,10 @@ impl<'a> Definition<'a> {
         let group = format!("{group}.conformance.example");
         let definitions = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
         let answer = api.post(definitions, &Self::body(&group)).ok(201)?;
-        // From here on there is a definition to delete.
+        // Create the guard first, so that the CRD is deleted if a later step fails.
         let this = Self { api, group };
         answer.is("/kind", "CustomResourceDefinition")?;
-        // An established definition takes another moment until every handler knows it.
+        // After a CRD is established, it takes a short time until every handler serves it.
         let end = Instant::now() + Duration::from_secs(60);
         while api.get(this.path("gadgets")).send()?.status != 200 {
             anyhow::ensure!(
@@ -91,7 +91,7 @@ fn resource(api: &Api) -> anyhow::Result<()> {
         .ok(201)?
         .is("/kind", "Gadget")?
         .is("/metadata/generation", 1)?;
-    // Items of a custom resource say what they are.
+    // List items of a custom resource include `kind` and `apiVersion`.
     api.get(crd.path("gadgets"))
         .ok(200)?
         .is("/kind", "GadgetList")?
@@ -172,7 +172,7 @@ fn status(api: &Api) -> anyhow::Result<()> {
 fn expired_watch(api: &Api) -> anyhow::Result<()> {
     let crd = Definition::create(api, "expired-watch")?;
     api.post(crd.path("gadgets"), &crd.gadget("a")).ok(201)?;
-    // The watch cache of a new resource has no older history. A server without a cache must forget its own.
+    // The watch cache of a new resource has no older history. A server without a watch cache must be compacted instead.
     api.forget();
     let mut events = api
         .get(crd.path("gadgets"))
@@ -221,7 +221,7 @@ fn invalid(api: &Api) -> anyhow::Result<()> {
 fn wrong_types(api: &Api) -> anyhow::Result<()> {
     let crd = Definition::create(api, "wrong-types")?;
     let mut gadget = crd.gadget("a");
-    // What the schema does not describe takes any value.
+    // Fields that the schema does not describe accept any value.
     gadget["spec"]["parts"] = json!("none");
     api.post(crd.path("gadgets"), &gadget).ok(201)?;
     let why = format!(

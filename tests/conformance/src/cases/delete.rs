@@ -1,4 +1,4 @@
-//! Deletion of one object and of many.
+//! Deleting objects and collections.
 
 use serde_json::json;
 
@@ -118,7 +118,7 @@ fn finalizer(api: &Api) -> anyhow::Result<()> {
         .is("/kind", "ConfigMap")?
         .has("/metadata/deletionTimestamp")?
         .is("/metadata/deletionGracePeriodSeconds", 0)?;
-    // The object is still there, and a second deletion changes nothing.
+    // The object still exists, and a second delete changes nothing.
     let held = api
         .get(ns.core("configmaps/a"))
         .ok(200)?
@@ -149,7 +149,7 @@ fn finalizer(api: &Api) -> anyhow::Result<()> {
 fn pod(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("delete-pod")?;
     api.post(ns.core("pods"), &idle_pod("a")).ok(201)?;
-    // A pod answers with itself.
+    // Deleting a pod returns the pod instead of a Status.
     api.delete(ns.core("pods/a"))
         .ok(200)?
         .is("/kind", "Pod")?
@@ -165,7 +165,7 @@ fn graceful(api: &Api) -> anyhow::Result<()> {
     for (name, grace) in [("default", None), ("own", Some("7"))] {
         let mut pod = idle_pod(name);
         pod["spec"]["nodeName"] = json!("nowhere");
-        // The finalizer keeps the pod until the case has seen it, whatever runs on its node.
+        // The finalizer keeps the pod until the case has checked it, regardless of what runs on its node.
         pod["metadata"]["finalizers"] = json!(["example.com/hold"]);
         let path = format!("pods/{name}");
         let _held = ns.holds(&path);
@@ -186,7 +186,7 @@ fn graceful(api: &Api) -> anyhow::Result<()> {
 fn namespace(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("terminates")?;
     let _held = ns.holds("configmaps/a");
-    // The finalizer keeps the namespace until the case has seen it.
+    // The finalizer keeps the namespace until the case has checked it.
     let mut body = configmap("a", json!({}));
     body["metadata"]["finalizers"] = json!(["example.com/hold"]);
     api.post(ns.core("configmaps"), &body).ok(201)?;
@@ -236,7 +236,7 @@ fn foreground(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("foreground")?;
     api.post(ns.core("configmaps"), &configmap("a", json!({})))
         .ok(201)?;
-    // The object stays, for the garbage collector to remove after what depends on it.
+    // The object remains; the garbage collector deletes it after its dependents.
     api.delete(ns.core("configmaps/a"))
         .json(&json!({"propagationPolicy": "Foreground"}))
         .ok(200)?
@@ -285,7 +285,7 @@ fn many(api: &Api) -> anyhow::Result<()> {
         let secret = json!({"metadata": {"name": name, "labels": {"on": on}}});
         api.post(ns.core("secrets"), &secret).ok(201)?;
     }
-    // The list of what is deleted.
+    // The response lists the deleted objects.
     api.delete(ns.core("secrets"))
         .query("labelSelector", "on=yes")
         .query("fieldSelector", "metadata.name!=d")

@@ -73,7 +73,7 @@ fn group(api: &Api) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// One resource of a list of resources.
+/// Finds a resource by name in an `APIResourceList`.
 fn resource(reply: &Reply, name: &str) -> anyhow::Result<Value> {
     items(reply.at("/resources"))
         .find(|resource| resource["name"] == name)
@@ -81,7 +81,7 @@ fn resource(reply: &Reply, name: &str) -> anyhow::Result<Value> {
         .ok_or_else(|| reply.differs(&format!("the resource {name}"), "none"))
 }
 
-/// Compares what clients use of a resource; its `storageVersionHash` is the server's own affair.
+/// Checks the fields of a resource that clients use. Ignores `storageVersionHash`, which is internal to the server.
 fn compare(reply: &Reply, expected: Value) -> anyhow::Result<()> {
     let mut got = resource(reply, expected["name"].as_str().unwrap_or_default())?;
     if let Some(got) = got.as_object_mut() {

@@ -1,4 +1,4 @@
-//! Shapes and formats of answers: Table, metadata alone, YAML, CBOR, protobuf.
+//! Response formats: Table, metadata only, YAML, CBOR and protobuf.
 
 use serde_json::{Value, json};
 
@@ -40,7 +40,7 @@ const METADATA_LIST: &str =
     "application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io,application/json";
 const PROTOBUF: &str = "application/vnd.kubernetes.protobuf";
 
-/// Compares name, type, format and priority of the columns of a table.
+/// Checks the name, type, format and priority of a table's columns.
 fn columns(api: &Api, path: &str, expected: &[(&str, &str, u8)]) -> anyhow::Result<Reply> {
     let reply = api
         .get(path)
@@ -254,7 +254,7 @@ fn one_object(api: &Api) -> anyhow::Result<()> {
             "/metadata/resourceVersion",
             made.str("/metadata/resourceVersion")?,
         )?;
-    // An error is a Status all the same.
+    // An error is still returned as a Status.
     api.get(ns.core("pods/none"))
         .accept(TABLE)
         .refused(404, "NotFound")?;
@@ -411,7 +411,8 @@ fn yaml_watch(api: &Api) -> anyhow::Result<()> {
 
 const CBOR: &str = "application/cbor";
 
-/// Fails unless the body begins as an object in CBOR does, and has these parts: each text after its length.
+/// Checks that the body starts with the CBOR self-describe tag and contains all `parts`. In these, each string is
+/// prefixed with its length.
 fn has_cbor(reply: Reply, parts: &[&[u8]]) -> anyhow::Result<()> {
     let has = |part: &&[u8]| reply.body.windows(part.len()).any(|bytes| bytes == *part);
     let fits = reply.body.starts_with(b"\xd9\xd9\xf7") && parts.iter().all(has);
@@ -440,7 +441,7 @@ fn cbor(api: &Api) -> anyhow::Result<()> {
         let reply = api.get(path).accept(CBOR).ok(status)?;
         has_cbor(reply.header("content-type", CBOR)?, &parts)?;
     }
-    // There are no tables in CBOR.
+    // Tables are not available in CBOR.
     api.get(ns.core("secrets"))
         .accept("application/cbor;as=Table;v=v1;g=meta.k8s.io")
         .refused(406, "NotAcceptable")?;
@@ -503,7 +504,7 @@ fn protobuf_definitions(api: &Api) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A field of wire type 2, shorter than 128 bytes.
+/// Encodes a length-delimited protobuf field (wire type 2). `content` must be shorter than 128 bytes.
 fn field(number: u8, content: &[u8]) -> Vec<u8> {
     let length = u8::try_from(content.len()).unwrap_or(u8::MAX);
     [&[(number << 3) | 2, length][..], content].concat()

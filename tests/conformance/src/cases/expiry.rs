@@ -1,4 +1,4 @@
-//! Lists and watches of forgotten revisions: 410, and how clients go on.
+//! Lists at compacted revisions: 410 responses, and how clients recover.
 
 use serde_json::json;
 

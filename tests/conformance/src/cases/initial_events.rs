@@ -1,4 +1,4 @@
-//! Watches that begin with a consistent state: `sendInitialEvents`.
+//! Streaming lists: watches that start with a consistent snapshot (`sendInitialEvents`).
 
 use serde_json::{Value, json};
 
@@ -150,7 +150,7 @@ fn no_bookmarks(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("initial-no-bookmarks")?;
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
         .ok(201)?;
-    // Without bookmarks the state comes as well, but its end is not marked.
+    // Without bookmarks the initial events are still sent, but their end is not marked.
     let mut events = api
         .get(ns.core("secrets"))
         .query("sendInitialEvents", "true")
@@ -168,7 +168,7 @@ fn no_bookmarks(api: &Api) -> anyhow::Result<()> {
 
 fn too_large(api: &Api) -> anyhow::Result<()> {
     let ns = api.namespace("initial-too-large")?;
-    // The answer has begun by the time the server gives up waiting.
+    // The response has already started when the server times out, so the error arrives as a watch event.
     let mut events = list_watch(api, &ns)
         .query("resourceVersion", "9000000000")
         .watch()?;

@@ -1,4 +1,4 @@
-//! Lists: their shape and their order.
+//! The structure and order of list responses.
 
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ fn shape(api: &Api) -> anyhow::Result<()> {
         .lacks("/metadata/remainingItemCount")?
         .lacks("/metadata/selfLink")?
         .names(&["a"])?
-        // The kind of an item follows from the kind of its list.
+        // Items omit their kind, which is implied by the kind of the list.
         .lacks("/items/0/kind")?
         .lacks("/items/0/apiVersion")?
         .is("/items/0/metadata/namespace", ns.name.as_str())?;

@@ -1,4 +1,4 @@
-//! The table, by topic.
+//! All cases, grouped by topic.
 
 mod apply;
 mod create;

@@ -1,4 +1,4 @@
-//! Lists page by page.
+//! List pagination.
 
 use serde_json::json;
 
@@ -57,7 +57,7 @@ fn pages(api: &Api) -> anyhow::Result<()> {
         .lacks("/metadata/remainingItemCount")?
         .lacks("/metadata/continue")?
         .is("/metadata/resourceVersion", revision.as_str())?;
-    // The rest in one go, and a token is good for more than one use.
+    // A token can be reused, and without a limit it returns all remaining items.
     api.get(ns.core("secrets"))
         .query("continue", &first.str("/metadata/continue")?)
         .ok(200)?
@@ -174,7 +174,7 @@ fn token_and_revision(api: &Api) -> anyhow::Result<()> {
         .query("resourceVersion", &first.str("/metadata/resourceVersion")?)
         .refused(400, "BadRequest")?
         .says("specifying resource version is not allowed when using continue")?;
-    // 0 is let pass, for clients that always send it.
+    // resourceVersion 0 is allowed, for clients that always send it.
     api.get(ns.core("secrets"))
         .query("continue", &token)
         .query("resourceVersion", "0")
@@ -217,13 +217,13 @@ fn negative(api: &Api) -> anyhow::Result<()> {
 
 fn from_cache(api: &Api) -> anyhow::Result<()> {
     let ns = filled(api, "from-cache")?;
-    // The cache may be a moment behind, and any state is good for revision 0: wait until it has the last secret.
+    // The watch cache may lag, and resourceVersion 0 accepts any state. Wait until the cache has the last secret.
     let now = api.get(ns.core("secrets")).ok(200)?;
     api.get(ns.core("secrets"))
         .query("resourceVersion", &now.str("/metadata/resourceVersion")?)
         .query("resourceVersionMatch", "NotOlderThan")
         .ok(200)?;
-    // A list from the cache has always been whole, whatever the limit.
+    // A list served from the watch cache has always ignored the limit.
     api.get(ns.core("secrets"))
         .query("limit", "2")
         .query("resourceVersion", "0")

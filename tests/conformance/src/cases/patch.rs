@@ -1,4 +1,4 @@
-//! The three patch types.
+//! JSON patch, merge patch and strategic merge patch.
 
 use serde_json::{Value, json};
 
@@ -36,7 +36,7 @@ fn with_configmap<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a
     Ok(ns)
 }
 
-/// The answer has the revision on which the patch was tried.
+/// A dry-run response has the resourceVersion that the patch was applied to.
 fn dry_run(api: &Api) -> anyhow::Result<()> {
     let ns = with_configmap(api, "patch-dry")?;
     let path = || ns.core("configmaps/a");
@@ -153,7 +153,7 @@ fn merge_malformed(api: &Api) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// A deployment with two containers, one of them with an environment.
+/// Creates a namespace with a Deployment that has two containers, one of them with environment variables.
 fn with_deployment<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {
     let ns = api.namespace(prefix)?;
     let mut body = deployment("a");
@@ -185,7 +185,7 @@ fn strategic(api: &Api) -> anyhow::Result<()> {
         .ok(200)?;
     let part = |pointer: &str| reply.at(&format!("{CONTAINERS}{pointer}")).clone();
     let all = reply.at(CONTAINERS).as_array().map_or(0, Vec::len);
-    // New items stand before those that were there.
+    // New items are placed before existing items.
     let got = json!([all, part("/0/name"), part("/1/name"), part("/2/name")]);
     let app = crate::api::items(reply.at(CONTAINERS))
         .find(|container| container["name"] == "app")

@@ -1,4 +1,4 @@
-//! Refusals that do not belong to a single verb.
+//! Error responses that are not specific to one verb.
 
 use serde_json::json;
 

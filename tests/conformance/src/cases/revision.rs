@@ -1,4 +1,4 @@
-//! `resourceVersion` and `resourceVersionMatch` of get and list.
+//! `resourceVersion` and `resourceVersionMatch` in get and list requests.
 
 use serde_json::json;
 
@@ -42,7 +42,7 @@ fn grows(api: &Api) -> anyhow::Result<()> {
         .ok(200)?;
     let now = changed.revision()?;
     changed.check("a larger resourceVersion", now > made)?;
-    // The same again is no change.
+    // Repeating the patch is a no-op.
     api.patch("merge", ns.core("configmaps/a"), &patch)
         .ok(200)?
         .is("/metadata/resourceVersion", now.to_string())?;
@@ -55,7 +55,8 @@ fn get(api: &Api) -> anyhow::Result<()> {
         .post(ns.core("configmaps"), &configmap("a", json!({})))
         .ok(201)?
         .str("/metadata/resourceVersion")?;
-    // For revision 0 the cache answers, which may not have the object yet. For the revision of its creation it must.
+    // resourceVersion 0 is served from the watch cache, which may not have the object yet. A get at the object's own
+    // resourceVersion must find it.
     api.get(ns.core("configmaps/a"))
         .query("resourceVersion", &made)
         .ok(200)?
@@ -116,7 +117,7 @@ fn not_older(api: &Api) -> anyhow::Result<()> {
         if !rule.is_empty() {
             call = call.query("resourceVersionMatch", rule);
         }
-        // By now the cache has both.
+        // By now the watch cache has both secrets.
         let list = call.ok(200)?.names(&["a", "b"])?;
         let fits = list.revision()? >= second.revision()?;
         list.check("a list not older than asked", fits)?;

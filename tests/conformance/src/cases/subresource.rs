@@ -1,4 +1,4 @@
-//! status, scale, log, binding, eviction, finalize.
+//! Subresources: status, scale, log, binding and eviction.
 
 use serde_json::{Value, json};
 
@@ -19,7 +19,7 @@ pub(super) const CASES: &[Case] = &[
     Case::new("subresource: eviction", eviction),
 ];
 
-/// An Ingress of a class that no controller takes, so that nothing but its case writes its status.
+/// An Ingress of a class that no controller handles, so that only its case writes its status.
 fn idle_ingress(port: u16) -> Value {
     json!({
         "apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "a"},
@@ -41,14 +41,14 @@ fn status(api: &Api) -> anyhow::Result<()> {
         body
     };
     api.post(path("ingresses"), &idle_ingress(80)).ok(201)?;
-    // An update of the status takes nothing but the status.
+    // An update of the status subresource ignores everything but the status.
     api.put(path("ingresses/a/status"), &with_address(81, "192.0.2.1"))
         .ok(200)?
         .is("/kind", "Ingress")?
         .is(ADDRESS, "192.0.2.1")?
         .is(PORT, 80)?
         .is("/metadata/generation", 1)?;
-    // An update of the object takes everything but the status.
+    // An update of the object ignores the status.
     api.put(path("ingresses/a"), &with_address(82, "192.0.2.2"))
         .ok(200)?
         .is(ADDRESS, "192.0.2.1")?

@@ -1,4 +1,4 @@
-//! Values of other types than the fields of built-in kinds have: the real server decodes into Go's types.
+//! Values of the wrong type in built-in kinds. The real server decodes request bodies into Go types.
 
 use serde_json::{Value, json};
 
@@ -17,7 +17,7 @@ pub(super) const CASES: &[Case] = &[
     Case::new("types: bodies of subresources and deletions", subresources),
 ];
 
-/// An object with another value at a JSON pointer.
+/// Returns the object with the value at a JSON pointer replaced.
 fn with(mut object: Value, pointer: &str, value: Value) -> Value {
     let at = pointer.trim_start_matches('/').split('/');
     let slot = at.fold(&mut object, |object, key| match key.parse::<usize>() {

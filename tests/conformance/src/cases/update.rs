@@ -1,4 +1,4 @@
-//! Replacement.
+//! Updating objects with PUT.
 
 use serde_json::{Value, json};
 
@@ -35,7 +35,7 @@ fn replaces(api: &Api) -> anyhow::Result<()> {
     let mut body = configmap("a", json!({"k": "1", "l": "1"}));
     body["metadata"]["labels"] = json!({"l": "1"});
     let old = made(api, ns.core("configmaps"), &body)?;
-    // Without a revision, whatever is there is replaced.
+    // Without a resourceVersion, the update is unconditional.
     let new = api
         .put(ns.core("configmaps/a"), &configmap("a", json!({"m": "2"})))
         .ok(200)?
@@ -121,7 +121,7 @@ fn missing_lease(api: &Api) -> anyhow::Result<()> {
         "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "a"},
         "spec": {"holderIdentity": "me"},
     });
-    // Some kinds are made by their first update.
+    // Some kinds allow create on update.
     api.put(ns.group("coordination.k8s.io/v1", "leases/a"), &lease)
         .ok(201)?
         .has("/metadata/uid")?;
@@ -166,7 +166,7 @@ fn owned(api: &Api) -> anyhow::Result<()> {
         "/metadata/creationTimestamp",
         old["metadata"]["creationTimestamp"].clone(),
     )?;
-    // Writing a deletion timestamp deletes nothing.
+    // An object cannot be deleted by setting its deletionTimestamp.
     body["metadata"]["deletionTimestamp"] = json!("2001-01-01T00:00:00Z");
     api.put(ns.core("configmaps/a"), &body)
         .refused(422, "Invalid")?

@@ -51,7 +51,7 @@ fn from_revision(api: &Api) -> anyhow::Result<()> {
             && modified["metadata"]["labels"]["l"] == "1",
     )?;
     events.expect("DELETED", "b")?;
-    // The watch goes on with new changes.
+    // The watch continues with new changes.
     api.post(ns.core("secrets"), &json!({"metadata": {"name": "c"}}))
         .ok(201)?;
     events.expect("ADDED", "c")?;
@@ -80,7 +80,7 @@ fn from_nothing(api: &Api) -> anyhow::Result<()> {
                     .to_owned(),
             );
         }
-        // Initial events have no order.
+        // Initial events are unordered.
         names.sort();
         anyhow::ensure!(names == ["a", "b"], "expected a and b, got {names:?}");
         let name = format!("new-{revision}");
@@ -108,7 +108,7 @@ fn deletion(api: &Api) -> anyhow::Result<()> {
         .watch()?;
     api.delete(ns.core("configmaps/a")).ok(200)?;
     let gone = events.expect("DELETED", "a")?;
-    // With the revision of its deletion, so that a watch can go on from there.
+    // The event has the resourceVersion of the deletion, so that a watch can resume from it.
     let after: u64 = gone["metadata"]["resourceVersion"]
         .as_str()
         .unwrap_or_default()
@@ -150,7 +150,7 @@ fn selection(api: &Api) -> anyhow::Result<()> {
     events.expect("MODIFIED", "a")?;
     let left = set(json!("no"))?.str("/metadata/resourceVersion")?;
     let gone = events.expect("DELETED", "a")?;
-    // The event has the state before, with the revision at which the object left the selection.
+    // The event has the previous state, with the resourceVersion at which the object stopped matching.
     anyhow::ensure!(
         gone["metadata"]["resourceVersion"] == left.as_str()
             && gone["metadata"]["labels"]["on"] == "yes",
@@ -210,7 +210,7 @@ fn bookmarks(api: &Api) -> anyhow::Result<()> {
     let made = api
         .post(ns.core("secrets"), &json!({"metadata": {"name": "a"}}))
         .ok(201)?;
-    // A server sends one shortly before the time is up.
+    // The server sends a bookmark shortly before the timeout.
     let mut events = api
         .get(ns.core("secrets"))
         .query("resourceVersion", &made.str("/metadata/resourceVersion")?)

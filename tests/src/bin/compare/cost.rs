@@ -1,4 +1,4 @@
-//! CPU per request beside h2load and oha.
+//! CPU time per request, compared with h2load and oha.
 
 use std::path::Path;
 
@@ -55,7 +55,7 @@ pub(crate) fn cost(
         on_path("h2load"),
         "h2load is not installed; install the package nghttp2-client"
     );
-    // The first run of a program compiles the plugin.
+    // Warm up: the first run of each build compiles the plugin.
     for (_, kperf) in ours {
         run(&server.kperf(kperf, "small", &["--total=1"]))?;
     }

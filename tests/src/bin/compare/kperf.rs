@@ -1,4 +1,4 @@
-//! CPU per request beside kperf itself (Go), with one profile against a real API server.
+//! CPU time per request, compared with kperf (Go) on the same profile against a real API server.
 
 use std::{fs, path::Path, process::Command};
 
@@ -35,11 +35,12 @@ pub(crate) const CASES: [Case; 3] = [
         requests: 200,
     },
 ];
-/// ConfigMaps of the long list, and the bytes of each.
+/// The number of ConfigMaps in the large list, and the size of each in bytes.
 const OBJECTS: (u32, usize) = (1000, 3200);
 
 impl Case {
-    /// Writes the profile into `folder`, and returns the command that runs it; kperf and kperf-host take the same.
+    /// Writes the profile to `dir` and returns the command that runs it. kperf and kperf-host accept the same
+    /// arguments.
     pub(crate) fn command(
         &self,
         program: &Path,
@@ -71,7 +72,7 @@ impl Case {
     }
 }
 
-/// An API server with the objects that the cases ask for. Each of `ours` has compiled its plugins.
+/// Starts an API server with the objects that the cases request, and warms the plugin cache of every build.
 pub(crate) fn api_server(ours: &[(&str, &Path)]) -> anyhow::Result<ControlPlane> {
     let plane = ControlPlane::start(Options::api_server())?;
     fill(plane.client()?)?;
@@ -130,7 +131,7 @@ fn fill(client: &Client) -> anyhow::Result<()> {
     )?;
     let (objects, bytes) = OBJECTS;
     for i in 0..objects {
-        // As well to compress as manifests are.
+        // About as compressible as real manifests.
         let text: String = (0..)
             .map(|line| format!("key-{line}: value-{}\n", line * i))
             .take(bytes / 20)

@@ -1,8 +1,8 @@
-//! Measures kperf-host beside its peers, and beside an earlier build of itself. `compare --help` lists the questions.
+//! Benchmarks kperf-host against similar tools and against an earlier build. `compare --help` lists the benchmarks.
 //!
 //!     cargo build --release --workspace && target/release/compare cost
 //!
-//! Costs are CPU time (user + system). Wall time is not compared, as client and server share the machine.
+//! Costs are CPU time (user + system). Wall time is not compared, because client and server share the machine.
 
 #![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
 
@@ -32,7 +32,7 @@ struct Arguments {
     /// The binary to measure.
     #[arg(long, default_value = "target/release/kperf-host")]
     kperf: PathBuf,
-    /// An earlier build, which `cost` and `kperf` run in turns with it.
+    /// An earlier build to compare with. `cost` and `kperf` interleave the runs of both builds.
     #[arg(long)]
     before: Option<PathBuf>,
     #[command(subcommand)]
@@ -41,97 +41,97 @@ struct Arguments {
 
 #[derive(Subcommand)]
 enum Question {
-    /// CPU per request beside h2load and oha.
+    /// CPU time per request, compared with h2load and oha.
     Cost {
-        /// Requests per run with small bodies; a fifth of it with 64 KiB ones.
+        /// Requests per run with small bodies. Runs with 64 KiB bodies send a fifth as many.
         #[arg(long, default_value_t = 200_000)]
         requests: u64,
         #[arg(long, default_value_t = 5)]
         rounds: usize,
     },
-    /// Resident memory over a run at full speed.
+    /// Resident memory during a run without a rate limit.
     Memory {
         #[arg(long, default_value_t = 60)]
         seconds: u64,
-        /// Different URLs of the second run, which two threads send.
+        /// Number of distinct URLs in the second run, which uses two threads.
         #[arg(long, default_value_t = 5000)]
         urls: u32,
     },
-    /// Wall time of a run of one request, process start to end, warm.
+    /// Wall time of a single-request run, from process start to exit, with a warm plugin cache.
     Start {
         #[arg(long, default_value_t = 11)]
         rounds: usize,
     },
-    /// Percentiles with pile-up and kernel stamps on and off at a fixed rate.
+    /// Latency percentiles at a fixed rate, with and without coalescing (`--pile-up`) and kernel timestamps.
     PileUp {
         #[arg(long, default_value_t = 10_000)]
         rate: u64,
         #[arg(long, default_value_t = 10)]
         seconds: u64,
-        /// Runs of each kind, in turns; medians are printed.
+        /// Runs per configuration, interleaved. Medians are printed.
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
-    /// CPU per event and memory per object of a benchmark that follows virtual machine instances.
+    /// CPU time per watch event and memory per object of a benchmark that tracks virtual machine instances.
     Track {
         #[arg(long, default_value_t = 2000)]
         objects: u64,
         #[arg(long, default_value_t = 3)]
         rounds: usize,
     },
-    /// CPU per request beside kperf (Go, v0.3.5 or later), with the same profile against a real API server.
+    /// CPU time per request, compared with kperf (Go, v0.3.5 or later) on the same profile against a real API server.
     Kperf {
-        /// Its program: `go install github.com/Azure/kperf/cmd/kperf@v0.3.5`.
+        /// The kperf binary. Install it with `go install github.com/Azure/kperf/cmd/kperf@v0.3.5`.
         program: PathBuf,
         #[arg(long, default_value_t = 5)]
         rounds: usize,
     },
-    /// Times of pods in the report of a workload file, beside those that kubectl sees. Needs KUBECONFIG, as in
-    /// `control-plane with --kwok-nodes 10 -- compare watch FILE`.
+    /// Pod latencies reported for a workload file, compared with the latencies that kubectl observes. Requires
+    /// KUBECONFIG, as in `control-plane with --kwok-nodes 10 -- compare watch FILE`.
     Watch {
         file: PathBuf,
-        /// More for `run FILE`.
+        /// Extra arguments for `run FILE`.
         #[arg(last = true)]
         more: Vec<String>,
     },
-    /// How often `kperf-host compare` is wrong.
+    /// False positive and detection rates of `kperf-host compare`.
     Verdicts {
-        /// Runs against each server.
+        /// Number of runs against each server.
         #[arg(long, default_value_t = 40)]
         runs: usize,
-        /// Comparisons drawn from them.
+        /// Number of comparisons sampled from the runs.
         #[arg(long, default_value_t = 2000)]
         comparisons: usize,
     },
-    /// How near `kperf-host search` comes to a capacity that is known.
+    /// Accuracy of `kperf-host search` against a server with a known capacity.
     Search {
-        /// Of the simulator, in requests a second.
+        /// Capacity of the simulator, in requests per second.
         #[arg(long, default_value_t = 2000.0)]
         capacity: f64,
-        /// By which share the time of a request differs at most.
+        /// Maximum variation of a request's service time, as a fraction.
         #[arg(long, default_value_t = 0.0)]
         noise: f64,
-        /// Which share of the time other work takes the server's cores, in bursts.
+        /// Fraction of the time during which bursts of other work occupy the server's cores.
         #[arg(long, default_value_t = 0.0)]
         busy: f64,
         #[arg(long, default_value_t = 10)]
         runs: u32,
     },
-    /// Where the cycles go: a sampling profile by part, by `perf`.
+    /// CPU profile by subsystem, sampled with `perf`.
     Profile {
         #[arg(long, default_value_t = 200_000)]
         requests: u64,
-        /// Also against a real API server.
+        /// Also profile against a real API server.
         #[arg(long)]
         real: bool,
     },
-    /// CPU and memory at 1, 10 and 100 times the size, for each kind of work that can grow.
+    /// CPU time and memory at 1, 10 and 100 times the base size, for each scalable workload.
     Scale {
-        /// Only the work with this word in its name.
+        /// Run only the workloads whose name contains this text.
         #[arg(default_value = "")]
         only: String,
     },
-    /// What runner groups cost a real API server and the launcher. The runners are simulated.
+    /// Overhead of runner groups on a real API server and on the launcher. The runners are simulated.
     Runners {
         #[arg(default_values_t = [10, 100, 1000])]
         counts: Vec<u32>,

@@ -1,4 +1,4 @@
-//! Runs a program and takes what it used.
+//! Runs programs and measures their resource usage.
 
 use std::{
     fmt,
@@ -13,7 +13,7 @@ use nix::sys::{
     time::TimeValLike as _,
 };
 
-/// A program that takes longer is ended.
+/// A program that runs longer than this is killed.
 const LONGEST: Duration = Duration::from_secs(600);
 
 pub(crate) struct Used {
@@ -27,7 +27,7 @@ impl Used {
         (self.user + self.system).as_secs_f64()
     }
 
-    /// What the child processes used that ended during `work`.
+    /// Measures the resource usage of the child processes that exit during `work`.
     fn during<T>(work: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
         let (before, started) = (getrusage(UsageWho::RUSAGE_CHILDREN)?, Instant::now());
         let result = work()?;
@@ -57,7 +57,7 @@ pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
     Ok(used)
 }
 
-/// Runs each client `rounds` times, in turns, so that a busy moment of the machine hits all alike.
+/// Runs each client `rounds` times. The runs are interleaved so that background load affects all clients equally.
 pub(crate) fn in_turns(
     clients: &[(&str, Vec<String>)],
     rounds: usize,
@@ -71,7 +71,7 @@ pub(crate) fn in_turns(
     Ok(runs)
 }
 
-/// Prints the CPU per request of each client, and its ratio to that of the first.
+/// Prints each client's CPU time per request and its ratio to the first client's.
 pub(crate) fn print_costs(
     case: &str,
     clients: &[(&str, Vec<String>)],
@@ -97,8 +97,8 @@ pub(crate) fn print_costs(
     }
 }
 
-/// Runs a program to its end, and returns the most memory that it had, in KiB. `look` is called with its process
-/// meanwhile.
+/// Runs a program to completion and returns its resource usage and its peak memory in KiB. `on_poll` is called
+/// periodically with the process ID.
 pub(crate) fn follow(
     command: &mut Command,
     mut look: impl FnMut(u32),
@@ -126,7 +126,7 @@ pub(crate) fn follow(
     })
 }
 
-/// `taskset` replaces itself by the command, so the process is that of the command.
+/// Builds a command pinned to `core`. `taskset` execs the command, so the process ID is the command's own.
 pub(crate) fn pinned(core: u32, command: Vec<String>) -> Command {
     let mut pinned = Command::new("taskset");
     pinned.args(["-c", &core.to_string()]).args(command);

@@ -1,4 +1,4 @@
-//! Resident memory: of a run at full speed over time, and of one with many different URLs, each of which is a series.
+//! Resident memory over time: for a run without a rate limit, and for a run with many distinct URLs (one series each).
 
 use std::{
     fmt::Write as _,
@@ -43,7 +43,8 @@ pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> 
     Ok(())
 }
 
-/// Writes a profile with so many different URLs. `end` is the key that ends its load.
+/// Writes a profile with `urls` distinct URLs. `stop_condition` is the YAML entry that ends the load, such as
+/// `total: 100`.
 pub(crate) fn urls_profile(folder: &Path, urls: u64, end: &str) -> anyhow::Result<PathBuf> {
     let mut text =
         format!("version: 1\nspecs:\n- {end}\n  conns: 10\n  client: 100\n  requests:\n");

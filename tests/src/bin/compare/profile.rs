@@ -1,4 +1,4 @@
-//! Where the cycles of the client go, by part.
+//! CPU profile of the load generator, broken down by subsystem.
 
 use std::{collections::BTreeMap, path::Path, process::Command};
 
@@ -10,7 +10,7 @@ use crate::{
     server::Server,
 };
 
-/// Parts by the crate at the start of a symbol's path.
+/// Subsystems, identified by the crate name at the start of a symbol's path.
 const PARTS: [(&str, &[&str]); 6] = [
     ("load engine", &["kperf_load"]),
     ("histograms", &["hdrhistogram"]),
@@ -21,7 +21,7 @@ const PARTS: [(&str, &[&str]); 6] = [
 ];
 const PLUGIN: &str = "plugin and its runtime";
 
-/// Profiles the cases of `cost`, and with `real` those of `kperf`, too.
+/// Profiles the cases of the `cost` benchmark and, if `real` is set, those of the `kperf` benchmark.
 pub(crate) fn profile(
     kperf: &Path,
     server: &Server,
@@ -70,9 +70,9 @@ fn print_parts(case: &str, client: Vec<String>, folder: &Path) -> anyhow::Result
     Ok(())
 }
 
-/// Adds up the lines `SAMPLES THREAD DSO [k] symbol`.
+/// Sums the samples per subsystem, from lines of the form `SAMPLES THREAD DSO [k] symbol`.
 fn sum(report: &str) -> anyhow::Result<BTreeMap<&'static str, f64>> {
-    // The plugin's share is shown even if no sample fell on it.
+    // Show the plugin's share even if it has no samples.
     let mut parts = BTreeMap::from([(PLUGIN, 0.0)]);
     for line in report.lines().filter(|line| !line.starts_with('#')) {
         let words: Vec<&str> = line.split_whitespace().collect();
@@ -99,14 +99,14 @@ fn part(object: &str, symbol: &str) -> &'static str {
     if object.starts_with("[kernel") {
         return "kernel";
     }
-    // A plugin's code is in memory without a file, or mapped from the cache of compiled plugins.
+    // Plugin code is either in anonymous memory or mapped from the compiled plugin cache.
     if object == "[JIT]" || object.contains("cwasm") {
         return PLUGIN;
     }
     if object.starts_with("libc") || object == "[vdso]" {
         return "libc (copies, clocks, system calls)";
     }
-    // The first crate in the path that is not the standard library: `<core::pin::Pin<P> as tokio::…`.
+    // Use the first known crate in the path, which skips the standard library: `<core::pin::Pin<P> as tokio::…`.
     let owner = symbol
         .split(|c: char| !(c.is_alphanumeric() || c == '_'))
         .find(|word| {
@@ -123,7 +123,7 @@ fn part(object: &str, symbol: &str) -> &'static str {
         .map_or("other", |(part, _)| part)
 }
 
-/// A crate's own name, or a C symbol with its prefix.
+/// Whether `word` is the crate's name, or a C symbol with the crate's prefix.
 fn starts(word: &str, name: &str) -> bool {
     word == name
         || word

@@ -1,8 +1,8 @@
-//! What a runner group costs a real API server and the launcher.
+//! Overhead of a runner group on a real API server and on the launcher.
 //!
-//! The launcher is the program itself: `rg run`, then `rg result`. The runners are tasks of this process, as a machine has
-//! no room for a thousand pods. Each has a connection of its own, meets the others and delivers a report with the code of
-//! real runners, and sends no load.
+//! The launcher is the real binary: `rg run`, then `rg result`. The runners are tasks in this process, because one
+//! machine cannot run a thousand pods. Each runner has its own connection, and uses the real runner code to synchronise
+//! its start with the others and to deliver a report. It sends no load.
 
 use std::{
     path::{Path, PathBuf},
@@ -23,16 +23,16 @@ use tokio::{runtime::Runtime, sync::watch, task::JoinSet, time::sleep};
 
 use crate::measure::follow;
 
-/// The Job controller creates 20 pods a second.
+/// The Job controller creates 20 pods per second.
 const NEXT_POD: Duration = Duration::from_millis(50);
-/// The time between the start and the reports.
+/// The time between the synchronised start and the delivery of the reports.
 const LOAD: Duration = Duration::from_secs(10);
 const PROFILE: &str = "{version: 1, specs: [{total: 10000, conns: 2, client: 10, requests: [\
     {shares: 8, staleGet: {version: v1, resource: nodes, name: node-1}}, \
     {shares: 1, quorumGet: {version: v1, resource: nodes, name: node-2}}, \
     {shares: 1, staleList: {version: v1, resource: namespaces}}]}]}";
 
-/// Reports as large runner groups write them: that of one real run, under the name of each runner.
+/// Generates reports like those of a large runner group: the report of one real run, with a distinct run ID per runner.
 pub(crate) struct Reports {
     text: String,
     run_id: String,
@@ -141,12 +141,12 @@ struct Runner {
     index: u32,
     plan: Plan,
     report: String,
-    /// Set when the load begins.
+    /// Set when the load starts.
     start: watch::Sender<bool>,
 }
 
 impl Runner {
-    /// Returns how long after the agreed start the runner began.
+    /// Returns the delay between the agreed start time and the runner's actual start.
     async fn run(self, kubeconfig: PathBuf) -> anyhow::Result<Duration> {
         let Self { index, plan, .. } = &self;
         sleep(NEXT_POD * *index).await;
@@ -173,7 +173,7 @@ impl Runner {
     }
 }
 
-/// The API server's own counts since they were last printed.
+/// Snapshot of the API server's counters, for printing their increase since the previous snapshot.
 struct ServerCost<'a> {
     plane: &'a ControlPlane,
     since: Instant,

@@ -1,7 +1,8 @@
-//! Shows whether cost grows faster than the work: CPU and memory of one command at three sizes, each ten times the last.
+//! Shows whether cost grows faster than the workload: CPU time and memory of one command at three sizes, each ten times
+//! the previous one.
 //!
-//! The cost of a unit is the difference between two sizes, divided by the units between them. That leaves out the start
-//! of the program and the work that does not grow.
+//! The cost per unit is the difference between two sizes, divided by the number of additional units. This excludes
+//! startup and other fixed costs.
 
 use std::{fmt::Write as _, fs, path::Path, process::Command};
 
@@ -17,10 +18,10 @@ use crate::{
 };
 
 const ROUNDS: usize = 3;
-/// Requests of the loads in which something else grows.
+/// The number of requests in the workloads that scale another dimension.
 const REQUESTS: u64 = 200_000;
 
-/// Name, smallest size, and the command for a size.
+/// The name, the smallest size, and a function that builds the command for a size.
 type Work<'a> = (&'a str, u64, &'a dyn Fn(u64) -> anyhow::Result<Command>);
 
 pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Result<()> {
@@ -105,7 +106,7 @@ fn print_growth((name, smallest, command): Work<'_>) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Reads of a thousand objects, 20 000 a second.
+/// Generates an audit log with GET requests for 1,000 objects at 20,000 req/s.
 fn audit_log(lines: u64) -> anyhow::Result<String> {
     let mut log = String::new();
     for line in 0..lines {

@@ -1,4 +1,4 @@
-//! How near `search` comes to a capacity that is known, again and again, also beside bursts of other work.
+//! Accuracy and repeatability of `search` against a known capacity, optionally with bursts of competing load.
 
 use std::{
     path::Path,
@@ -10,20 +10,20 @@ use std::{
 use anyhow::Context as _;
 use kperf_tests::{Kperf, report::metric, signal};
 
-/// The server has no core for so long: longer than the limit of the searches.
+/// Duration of a server stall. It exceeds the latency threshold of the searches.
 const BURST: Duration = Duration::from_millis(1500);
 
-/// What the simulator and its machine are like.
+/// Parameters of the simulated server.
 pub(crate) struct Server {
-    /// Requests a second.
+    /// Requests per second.
     pub(crate) capacity: f64,
-    /// By which share the time of a request differs at most.
+    /// Maximum variation of a request's service time, as a fraction.
     pub(crate) noise: f64,
-    /// The share of the time that other work takes, in bursts.
+    /// Fraction of the time during which the server is stalled by bursts of other work.
     pub(crate) busy: f64,
 }
 
-/// Runs so many searches on simulators like this.
+/// Runs `runs` searches, each against a new simulator with the given parameters.
 pub(crate) fn search(kperf: &Path, server: &Server, runs: u32) -> anyhow::Result<()> {
     let Server {
         capacity,
@@ -70,7 +70,7 @@ pub(crate) fn search(kperf: &Path, server: &Server, runs: u32) -> anyhow::Result
     Ok(())
 }
 
-/// Takes the cores of a server in bursts, until it is dropped: the server is stopped meanwhile.
+/// Simulates bursts of competing load by suspending the server process at random intervals, until dropped.
 struct OtherWork {
     end: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,

@@ -1,4 +1,4 @@
-//! The server that all clients are run against: nginx, one process on core 0, a small and a large body.
+//! The server that all clients run against: a single nginx process on core 0 that serves a small and a large body.
 
 use std::{
     fs,
@@ -12,7 +12,7 @@ use anyhow::{Context as _, bail};
 
 use crate::measure::{on_path, pinned};
 
-/// A server on core 0; ends with the value.
+/// An nginx server on core 0, which is killed on drop.
 pub(crate) struct Server {
     child: Child,
     pub(crate) dir: tempfile::TempDir,
@@ -95,7 +95,7 @@ impl Server {
         format!("{}/api/v1/namespaces/bench/configmaps/{object}", self.url())
     }
 
-    /// A run of ours against one of its objects.
+    /// Returns the kperf-host command line that requests one of the server's objects.
     pub(crate) fn kperf(&self, kperf: &Path, object: &str, more: &[&str]) -> Vec<String> {
         let mut arguments = vec![
             kperf.display().to_string(),

@@ -1,4 +1,4 @@
-//! What must hold over time: start-up, and numbers that do not depend on how sockets are read.
+//! Timing benchmarks: startup time, and the effect of coalescing and kernel timestamps on measured latency.
 
 use std::{fs, path::Path};
 

@@ -1,9 +1,12 @@
-//! What tracking costs the whole process: 2000 virtual machine instances of the simulator, created, followed through
-//! their phases and deleted by `kubevirt_density`.
+//! Cost of tracking for the whole process: `kubevirt_density` creates 2000 virtual machine instances in the simulator,
+//! tracks their phases and deletes them.
 //!
-//! Two figures for the CPU: all of the process's, by events; and the price of one more event, from a second run that
-//! creates and deletes as many objects with the same bodies of which nobody makes anything (ConfigMaps). Memory is the
-//! growth of the peak from few objects to all of them: with the bodies on their way and the report, which names each.
+//! CPU time is reported in two ways: the process total divided by the number of watch events, and the marginal cost of
+//! one event. The baseline for the marginal cost is a second run that creates and deletes as many ConfigMaps with the
+//! same bodies, which no controller acts on.
+//!
+//! Memory is the increase in peak usage from a small run to the full run. It includes in-flight bodies and the report,
+//! which lists every object.
 
 use std::{path::Path, process::Command, time::Duration};
 
@@ -17,7 +20,7 @@ const FEW: u64 = 100;
 const BAR_US_PER_EVENT: f64 = 10.0;
 const BAR_BYTES_PER_OBJECT: f64 = 1024.0;
 
-/// What a run used.
+/// Resource usage of one run.
 struct Used {
     cpu: Duration,
     peak_kib: u64,
@@ -58,12 +61,12 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
     Ok(())
 }
 
-/// Its nodes have room for 22 000 instances.
+/// Starts a simulator whose nodes have capacity for 22,000 instances.
 pub(crate) fn simulator(kperf: &Kperf) -> SimServer {
     kperf.sim(&["--objects", "nodes=200,pods=0,kubevirt=true"])
 }
 
-/// The command that creates, follows and deletes so many objects.
+/// Returns the command that creates, tracks and deletes `objects` objects of the given kind.
 pub(crate) fn command(
     kperf: &Kperf,
     sim: &SimServer,

@@ -1,5 +1,5 @@
-//! How often `kperf-host compare` is wrong: runs against a server that answers after 20 ms, in turns with runs against one
-//! that answers after 21 ms, and comparisons and histories of runs that are drawn from them.
+//! False positive and detection rates of `kperf-host compare`. Runs against a server with 20 ms latency are interleaved
+//! with runs against a server with 21 ms latency. Comparisons and histories are then sampled from these runs.
 
 use std::{collections::BTreeMap, path::Path, time::Instant};
 
@@ -11,7 +11,7 @@ use kperf_tests::Kperf;
 const LATENCIES_MS: [u32; 2] = [20, 21];
 /// Runs on each side of a comparison.
 const RUNS: usize = 5;
-/// Runs of a history, of which the last [`RUNS`] are those after a change.
+/// Runs in a history. The last [`RUNS`] of them follow the change.
 const NIGHTS: usize = 30;
 
 pub(crate) fn verdicts(kperf: &Path, pool: usize, comparisons: usize) -> anyhow::Result<()> {
@@ -27,7 +27,7 @@ pub(crate) fn verdicts(kperf: &Path, pool: usize, comparisons: usize) -> anyhow:
     let seconds = began.elapsed().as_secs_f64();
     println!("{pool} runs of each server, in turns: {seconds:.0} s");
     let [equal, slower] = &runs;
-    // What runs vary by is in the width of the interval; this is the plain spread.
+    // The confidence interval already accounts for run-to-run variance; this is the raw standard deviation.
     for measure in [Measure::P50, Measure::P99] {
         let variation = deviation(equal, measure) * 100.0;
         println!("{measure} varies by {variation:.2} % from run to run");
@@ -81,7 +81,7 @@ fn histories([equal, slower]: &[Vec<Report>; 2], pool: usize, comparisons: usize
         let calm = history(&nights(NIGHTS), &[]);
         wrong += u32::from(calm.courses.iter().any(Course::is_worse));
         let changed = history(&nights(NIGHTS - RUNS), &[]);
-        // What is worse comes first.
+        // Regressions are sorted first.
         let worse = changed.courses.first().filter(|course| course.is_worse());
         let run = worse.and_then(|course| Some(course.changes.last()?.run));
         found += u32::from(run.is_some());
@@ -103,7 +103,7 @@ fn run(kperf: &Kperf, latency_ms: u32) -> anyhow::Result<Report> {
     Ok(serde_json::from_value(kperf.json("r.json"))?)
 }
 
-/// Of the logarithms, from one run to the next.
+/// Run-to-run standard deviation of the metric's logarithm.
 fn deviation(runs: &[Report], measure: Measure) -> f64 {
     let value = |run: &Report| {
         let Comparison { rows, .. } =
@@ -118,11 +118,11 @@ fn deviation(runs: &[Report], measure: Measure) -> f64 {
     (squares / (count - 1.0)).sqrt()
 }
 
-/// The same draws every time.
+/// Deterministic random sampler.
 struct Order(u64);
 
 impl Order {
-    /// So many different ones.
+    /// Samples `count` distinct indices from `0..population`.
     fn draw(&mut self, of: usize, count: usize) -> Vec<usize> {
         let mut all: Vec<usize> = (0..of).collect();
         for at in 0..count {

@@ -1,7 +1,7 @@
-//! Compares the times of pods in a report with those that `kubectl` sees while it watches the same workload.
+//! Compares the pod latencies in a report with those that `kubectl` observes while watching the same workload.
 //!
-//! For each pod both say how long it took from its first event to the one that shows it ready (or, for ClusterLoader2's
-//! tests, running). What differs is how soon each process was scheduled to read an event.
+//! For each pod, both measure the time from its first watch event to the event that shows it ready (running, for
+//! ClusterLoader2 tests). They differ only in how soon each process is scheduled to read an event.
 
 use std::{
     collections::BTreeMap,
@@ -16,13 +16,13 @@ use anyhow::{Context as _, ensure};
 use kperf_tests::Kperf;
 use serde_json::Value;
 
-/// First and last milestone of pods in reports.
+/// The first and last pod milestone, as named in reports.
 const ENDS: [(&str, &str); 2] = [("created", "Ready"), ("create", "run")];
 
 /// Namespace and name.
 type Name = (String, String);
 
-/// When a pod was first seen, and first seen to be running and ready.
+/// When a pod was first observed, and first observed as running and as ready.
 #[derive(Clone, Copy)]
 struct Seen {
     first: Instant,
@@ -30,7 +30,7 @@ struct Seen {
     ready: Option<Instant>,
 }
 
-/// Ends with the value, also when a run fails.
+/// A kubectl process that is killed on drop, even if the run fails.
 struct Kubectl(Child);
 
 impl Drop for Kubectl {
@@ -56,7 +56,7 @@ pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Resul
     let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
     let file = std::fs::canonicalize(file).with_context(|| file.display().to_string())?;
     let words = ["run", file.to_str().context("a path that is text")?];
-    // Each workload knows one of the two; the other is a variable that no template reads.
+    // Each workload uses one of these two settings; the other is just an unused template variable.
     let report = ["--set", "reportObjects=true", "--set", "reportPods=true"];
     let target = ["--kubeconfig", &kubeconfig, "--output", "json=report.json"];
     let more: Vec<&str> = more.iter().map(String::as_str).collect();
@@ -70,7 +70,7 @@ pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Resul
     let events = kubectl.0.stdout.take().map(BufReader::new);
     let reading = thread::spawn(move || events.map(seen).unwrap_or_default());
     let ran = kperf.run(&[&words[..], &report, &target, &more].concat());
-    // The last events are on their way.
+    // Wait for the last events to arrive.
     thread::sleep(Duration::from_secs(1));
     drop(kubectl);
     ensure!(matches!(ran.code, Some(0 | 3)), "{}", ran.stderr);

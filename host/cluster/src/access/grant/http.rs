@@ -1,21 +1,22 @@
-//! What an HTTP request to the API server does, in the words of a grant: as the server itself reads its paths.
+//! Classifies an HTTP request by verb, resource and namespace, in the same way as the API server.
 
 use super::{Request, Verb};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Asked<'a> {
     Resource(Request<'a>),
-    /// A read of what every client may know: `/version`, `/readyz`, discovery, `/openapi`.
+    /// A read of an endpoint that is open to every client: `/version`, `/readyz`, discovery, `/openapi`.
     Fact,
-    /// A path or method of another kind, such as `/metrics` and `/debug/pprof`. No grant names it.
+    /// Any other path or method, such as `/metrics` or `/debug/pprof`. No grant covers it.
     Other,
 }
 
 impl<'a> Asked<'a> {
-    /// Reads a method and a path with its query. Whatever clients and servers may read differently (escapes, empty or
-    /// dotted segments, the old `watch` and `proxy` prefixes, fragments, `watch` given twice) is [`Asked::Other`].
+    /// Classifies a method and a path with its query. Anything that clients and servers may interpret differently
+    /// (escapes, empty or dot segments, the legacy `watch` and `proxy` prefixes, fragments, a repeated `watch`
+    /// parameter) is [`RequestClass::Other`].
     pub fn of(method: &str, path_and_query: &'a str) -> Self {
-        // Clients cut off a fragment before they send the path.
+        // Clients strip the fragment before they send the path.
         if path_and_query.contains('#') {
             return Self::Other;
         }
@@ -44,7 +45,7 @@ impl<'a> Asked<'a> {
         }
         let (namespace, rest) = match rest {
             ["watch" | "proxy", ..] => return Self::Other,
-            // The Namespace itself, or one of its subresources: these are not in the namespace.
+            // The Namespace object and its subresources are cluster-scoped.
             ["namespaces", _name] | ["namespaces", _name, "status" | "finalize"] => (None, rest),
             ["namespaces", namespace, rest @ ..] => (Some(*namespace), rest),
             rest => (None, rest),
@@ -59,7 +60,7 @@ impl<'a> Asked<'a> {
             return Self::Other;
         };
         let verb = match (method, name.is_some()) {
-            // A `GET` of one object is never a watch, whatever the query says.
+            // A `GET` of a single object is never a watch, regardless of the query.
             ("GET" | "HEAD", true) => Verb::Get,
             ("GET" | "HEAD", false) if watches => Verb::Watch,
             ("GET" | "HEAD", false) => Verb::List,
@@ -81,8 +82,8 @@ impl<'a> Asked<'a> {
     }
 }
 
-/// True if a path that names no resource shows only what every client needs. Others show more (`/metrics`, `/logs`,
-/// `/configz`) or make work (`/debug/pprof/profile`).
+/// Returns whether a non-resource path exposes only information that every client needs. Other paths expose more
+/// (`/metrics`, `/logs`, `/configz`) or cause load (`/debug/pprof/profile`).
 fn is_fact(segments: &[&str]) -> bool {
     matches!(
         segments,
@@ -96,13 +97,13 @@ fn is_fact(segments: &[&str]) -> bool {
     )
 }
 
-/// True if the query of a list asks for a watch; `None` where servers could differ.
+/// Returns whether the query of a collection request selects a watch, or `None` if servers could disagree.
 fn watches(query: &str) -> Option<bool> {
     let escapes_are_whole = query.split('%').skip(1).all(|rest| {
         let mut digits = rest.bytes().take(2);
         digits.len() == 2 && digits.all(|digit| digit.is_ascii_hexdigit())
     });
-    // Some servers drop a pair with `;` or half an escape, others read it.
+    // Some servers drop a parameter that contains `;` or an incomplete escape; others parse it.
     if query.contains(';') || !escapes_are_whole {
         return None;
     }
@@ -112,7 +113,7 @@ fn watches(query: &str) -> Option<bool> {
     if values.next().is_some() {
         return None;
     }
-    // `watch=0` and `watch=false` ask for a list, every other value for a watch.
+    // `watch=0` and `watch=false` select a list; any other value selects a watch.
     Some(first.is_some_and(|value| value != "0" && !value.eq_ignore_ascii_case("false")))
 }
 

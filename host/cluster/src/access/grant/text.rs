@@ -1,4 +1,4 @@
-//! Grants as text.
+//! Parsing and formatting of grants.
 
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
@@ -109,7 +109,7 @@ impl From<Grant> for String {
 }
 
 impl Grant {
-    /// For example `list and watch nodes in the whole cluster`.
+    /// Describes the grant in English, for example `list and watch nodes in the whole cluster`.
     pub fn in_words(&self) -> String {
         let verbs: Vec<&str> = self.verbs.iter().map(|verb| verb.as_str()).collect();
         let verbs = match verbs.as_slice() {
@@ -137,7 +137,7 @@ impl Grant {
     }
 }
 
-/// Has only lower-case letters, digits and `*,:/.@-`, so that a quoted grant is safe in a shell.
+/// The output contains only lower-case letters, digits and `*,:/.@-`, so a quoted grant is safe to paste into a shell.
 impl fmt::Display for Grant {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let verbs: Vec<&str> = self.verbs.iter().map(|verb| verb.as_str()).collect();

@@ -1,7 +1,7 @@
 use super::*;
 use crate::access::grant::joined;
 
-/// `VERB RESOURCE[/SUB][.GROUP][@NAMESPACE][#NAME]`, unchecked.
+/// Parses `VERB RESOURCE[/SUB][.GROUP][@NAMESPACE][#NAME]` without validation.
 fn request(text: &str) -> Request<'_> {
     let (verb, rest) = text.split_once(' ').unwrap();
     let (rest, name) = rest
@@ -101,7 +101,7 @@ fn what_is_allowed() {
             "mine",
             "get roles.rbac.authorization.k8s.io@mine",
         ),
-        // The last of several.
+        // Only the last of several grants matches.
         ("get:nodes get:pods@a list:pods@b", "", "list pods@b"),
     ] {
         let policy = policy(grants, own);
@@ -132,12 +132,12 @@ fn what_is_refused() {
             "create persistentvolumes",
             "create:persistentvolumes",
         ),
-        // All namespaces at once, although one is the run's.
+        // Requests across all namespaces, even though the run owns one of them.
         ("", "mine", "list pods", "list:pods"),
         ("", "mine", "watch pods@", "watch:pods"),
         ("", "mine", "deletecollection pods", "deletecollection:pods"),
         ("list:pods@mine", "mine", "list pods", "list:pods"),
-        // Secrets, credentials, RBAC, ways out.
+        // Secrets, credentials, RBAC and sensitive subresources.
         ("", "mine", "get secrets@mine", "get:secrets@mine"),
         ("", "mine", "list secrets@mine", "list:secrets@mine"),
         ("", "mine", "watch secrets@mine", "watch:secrets@mine"),
@@ -210,14 +210,14 @@ fn what_is_refused() {
             "update namespaces/finalize#mine",
             "update:namespaces/finalize@mine",
         ),
-        // A namespace is not a way to make Namespace objects look namespaced.
+        // Setting a namespace on the request does not make a Namespace object namespaced.
         (
             "",
             "mine",
             "delete namespaces@mine#default",
             "delete:namespaces@default",
         ),
-        // Grants that nearly fit.
+        // Grants that almost match.
         ("get:pods", "", "list pods@x", "list:pods@x"),
         (
             "*:pods@kube-system",
@@ -236,7 +236,7 @@ fn what_is_refused() {
         ),
         ("*:*.*", "", "create pods/exec@x", "create:pods/exec@x"),
         ("*:pods/*", "", "get pods@x", "get:pods@x"),
-        // What no `*` covers.
+        // Requests that wildcards do not cover.
         ("*:*", "", "get secrets@x", "get:secrets@x"),
         ("*:*.*", "", "list secrets", "list:secrets"),
         ("*:*/*.*", "", "create pods/exec@x", "create:pods/exec@x"),
@@ -291,7 +291,7 @@ fn what_is_refused() {
         assert_eq!(named.as_deref(), Some(missing), "{grants} | {asked}");
         let text = denied.to_string();
         assert!(text.contains(&format!("--grant '{missing}'")), "{text}");
-        // The grant that the refusal names allows the request.
+        // The suggested grant allows the request.
         let mut policy = policy(grants, own);
         policy.grants.push(missing.parse().unwrap());
         assert_eq!(decide(&policy, &request(asked)), Ok(()), "{missing}");
@@ -394,7 +394,7 @@ fn a_rule_of_rbac_is_no_more_than_the_grant() {
     assert_eq!(every["verbs"].as_array().unwrap().len(), Verb::ALL.len());
     assert!(!every["verbs"].to_string().contains('*'));
     assert_eq!(rule("get:*"), None);
-    // RBAC knows `*/log`, but no `pods/*`.
+    // RBAC supports `*/log`, but not `pods/*`.
     assert_eq!(rule("get:pods/*"), None);
     let named = "get:pods@a".parse::<Grant>().unwrap();
     let named = named.of_objects(["p".to_owned()]);
@@ -439,7 +439,7 @@ fn who_has_grants_alone_has_no_namespace_and_makes_none() {
     assert!(decide(&by_grants(&[]), &asked).is_err());
     let grants = ["create:namespaces".parse::<Grant>().unwrap()];
     assert!(decide(&by_grants(&grants), &asked).is_ok());
-    // A grant for some objects is none for the others.
+    // A grant for named objects does not cover other objects.
     let grants = [grants[0].clone().of_objects(["other".to_owned()])];
     assert!(decide(&by_grants(&grants), &asked).is_err());
 }

@@ -36,7 +36,7 @@ fn both_forms_of_discovery_agree() {
     assert!(flat[0].can("list") && !flat[0].can("delete"));
 }
 
-/// As KubeVirt lists its own API, and as kube-apiserver then aggregates it.
+/// The fixtures show how KubeVirt lists its API and how kube-apiserver aggregates it.
 #[test]
 fn subresources_need_no_parent() {
     let start = json!({"name": "virtualmachines/start", "namespaced": true});

@@ -2,7 +2,7 @@ use super::*;
 
 #[test]
 fn what_arrives_is_what_was_packed() {
-    // Digests do not compress.
+    // Digests are incompressible.
     let large: Vec<u8> = (0u32..60_000)
         .flat_map(|n| Sha256::digest(n.to_le_bytes()).to_vec())
         .collect();

@@ -12,7 +12,7 @@ fn quantiles_are_those_of_prometheus() {
         ("0.2", 90.0),
         ("0.005", 0.0),
     ]);
-    // Values that `histogram_quantile` gives.
+    // The expected values come from `histogram_quantile`.
     for (q, value, above, at_most) in [
         (0.5, 0.1, 0.005, 0.1),
         (0.25, 0.0525, 0.005, 0.1),
@@ -40,7 +40,7 @@ fn a_quantile_in_the_first_or_last_bucket_is_a_bound() {
         let estimate = quick.quantile(q).unwrap();
         assert_eq!((estimate.value, estimate.side()), (value, side), "{q}");
     }
-    // A bound of 0 is exact; what lies just above it is not.
+    // A bound of 0 is exact, but the next bucket is not.
     let waits = buckets(&[("0", 60.0), ("0.005", 100.0), ("+Inf", 100.0)]);
     let side = |q| waits.quantile(q).map(|one| (one.value, one.side()));
     assert_eq!(side(0.5), Some((0.0, None)));

@@ -1,7 +1,7 @@
 use super::*;
 use crate::server_metrics::{Origin, ScrapeError, sample::tests::sample};
 
-/// An instance by the start of its process and the number of requests that it has answered.
+/// Builds a sample from the process start time and the number of completed requests.
 fn instance(address: &str, start: f64, requests: u32, now: f64) -> InstanceSample {
     let mut sample = sample(
         address,
@@ -27,7 +27,7 @@ fn instances_are_known_by_their_process() {
         instance("a", 10.0, 100, 1000.0),
         instance("b", 20.0, 200, 1000.0),
     ]);
-    // A load balancer answers at the same addresses with the other one.
+    // A load balancer has swapped the instances behind the two addresses.
     let after = scrape(vec![
         instance("a", 20.0, 250, 1010.0),
         instance("b", 10.0, 101, 1010.0),
@@ -52,7 +52,7 @@ fn a_restart_is_not_another_instance() {
     assert!(changes.instances[0].restarted && !changes.is_whole());
     assert_eq!(changes.counters().answered(), 5.0);
 
-    // The process started long before the first look, which must have seen another instance.
+    // The process started long before the first scrape, so that scrape must have reached a different instance.
     let other = scrape(vec![instance("a", 12.0, 5000, 1010.0)]);
     let changes = Changes::between(&before, &other);
     assert_eq!(
@@ -117,7 +117,7 @@ fn an_instance_that_misses_a_look_is_not_gone() {
         .collect();
     assert_eq!(counts, [("a", 21.0), ("b", 8.0)]);
 
-    // An instance that is not asked any more is gone.
+    // An instance that is no longer scraped has disappeared.
     let mut last = before;
     let changes = Changes::up_to(&mut last, scrape(vec![a(101)]));
     assert_eq!((changes.went.len(), last.samples.len()), (1, 1));

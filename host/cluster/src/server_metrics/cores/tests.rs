@@ -19,7 +19,7 @@ fn what_the_kernel_writes_is_understood() {
     let process = Process::read(stat).unwrap();
     assert_eq!((process.id, &*process.name), (26196, "a) b (c"));
     assert_eq!(process.cpu_seconds, 1.69);
-    // `process_start_time_seconds` of the same server, and a second later.
+    // `process_start_time_seconds` of the same server, and one second later.
     for (start_time, is_it) in [
         (1_798_112_338.13, true),
         (1_798_112_339.13, true),
@@ -62,7 +62,7 @@ fn each_limit_counts_by_itself() {
         limits: vec![own, above],
         ..CoreTimes::default()
     };
-    // The limit above was used up long ago.
+    // The parent cgroup was throttled only before the interval.
     let before = times(periods(10.0, 0.0), periods(1000.0, 900.0));
     let after = times(periods(30.0, 5.0), periods(1020.0, 900.0));
     let mut since = after.since(&before);

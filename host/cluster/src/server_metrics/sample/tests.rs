@@ -1,7 +1,7 @@
 use super::*;
 use crate::server_metrics::counters::Requests;
 
-/// The sample that a server's text makes.
+/// Parses metrics text into a sample.
 pub(crate) fn sample(instance: &str, text: &str) -> InstanceSample {
     let mut sample = InstanceSample::new(instance.to_owned(), Instant::now(), None);
     let mut reader = text::Reader::default();
@@ -126,7 +126,7 @@ fn counters_that_went_back_began_anew() {
     let (since, anew) = before.since(&after);
     assert!(anew);
     assert_eq!(since, before);
-    // A server that began anew and was asked nothing yet.
+    // A server that has restarted and has not served any request yet.
     assert!(Counters::default().since(&before).1);
 }
 

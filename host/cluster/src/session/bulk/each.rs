@@ -1,4 +1,4 @@
-//! Performs a whole bulk in one call, each operation as an action of its own, and reports progress.
+//! Runs a whole bulk in one call, with one action per operation, and reports progress.
 
 use std::{sync::Arc, time::Duration};
 
@@ -8,13 +8,12 @@ use crate::{
     session::{Session, operation::Operation},
 };
 
-/// Between two reports of progress.
 const NEWS: Duration = Duration::from_millis(200);
-/// Operations pushed at once.
+/// Number of operations per push.
 const PORTION: usize = 100;
 
-/// `progress` gets the numbers of succeeded and failed operations, a few times a second. Operations are taken from the
-/// iterator as they are needed, so that not all bodies are in memory at once.
+/// Performs the operations, and calls `progress` with the numbers of succeeded and failed operations several times per
+/// second. The iterator is consumed lazily, so that not all bodies are in memory at once.
 pub async fn perform_each(
     session: &Arc<Session>,
     options: &BulkOptions,
@@ -30,7 +29,7 @@ pub async fn perform_each(
     let work = async move {
         loop {
             let portion: Vec<Action> = operations.by_ref().take(PORTION).collect();
-            // The outcome says why the bulk takes no more.
+            // If the push fails, the outcome contains the reason.
             if portion.is_empty() || bulk.push(portion).await.is_err() {
                 break;
             }

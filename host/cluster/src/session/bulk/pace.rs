@@ -1,18 +1,18 @@
-//! When the i-th action of a bulk is due.
+//! Computes the scheduled time of each action of a bulk.
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(super) enum Pace {
-    /// As soon as there is a free place.
+    /// Each action starts as soon as an in-flight slot is free.
     #[default]
     Unpaced,
-    /// A token bucket that starts full: the first `burst` actions at once, then one every so often.
+    /// A token bucket that starts full: the first `burst` actions start at once, the others at a fixed interval.
     Rate { ns_per_action: f64, burst: u64 },
     /// Each action has its own time.
     Scheduled,
 }
 
 impl Pace {
-    /// `rate_per_sec` is finite and not negative; 0 = no pace.
+    /// `rate_per_sec` must be finite and non-negative; 0 = unpaced.
     pub(super) fn new(rate_per_sec: f64, burst: u32, scheduled: bool) -> Self {
         if scheduled {
             Self::Scheduled
@@ -26,9 +26,10 @@ impl Pace {
         }
     }
 
-    /// Nanoseconds since the start of the bulk; `None` = at any time. `at_ns` is the action's own time.
+    /// Returns the scheduled time in nanoseconds since the start of the bulk, or `None` if unpaced. `at_ns` is the
+    /// action's own time.
     ///
-    /// Computed from the index alone, so that errors do not add up.
+    /// The time is computed from the index alone, so that rounding errors do not accumulate.
     pub(super) fn intended_ns(self, index: u64, at_ns: u64) -> Option<u64> {
         match self {
             Self::Unpaced => None,

@@ -1,4 +1,4 @@
-//! What a bulk measured, in the load engine's terms.
+//! Records the measurements of a bulk in the load engine's result types.
 
 use std::{
     collections::BTreeMap,
@@ -17,15 +17,15 @@ use crate::{
     session::operation::Performed,
 };
 
-/// Messages kept of each class of failures.
+/// Maximum number of messages stored per error class.
 const MAX_MESSAGES: usize = 20;
-/// Classes kept apart, as in the load engine.
+/// Maximum number of distinct error classes, as in the load engine.
 const MAX_CLASSES: usize = 64;
 const OTHER_CLASSES: &str = "unknown/other";
 
 #[derive(Debug, Default)]
 pub(super) struct Record {
-    /// Intended start of the first action.
+    /// The scheduled start of the first action.
     pub(super) start: Option<(Instant, SystemTime)>,
     last_answer: Option<Instant>,
     series: BTreeMap<String, Series>,
@@ -37,7 +37,7 @@ pub(super) struct Record {
     pub(super) late: u64,
     pub(super) starved: u64,
     pace: Pace,
-    /// What ended the bulk early.
+    /// The reason why the bulk ended early.
     pub(super) error: Option<ApiFailure>,
 }
 
@@ -49,7 +49,7 @@ impl Record {
         }
     }
 
-    /// `intended` is when the operation should have been sent.
+    /// Records an operation that was sent. `scheduled` is when it should have been sent.
     pub(super) fn sent(&mut self, performed: &Performed, intended: Instant, is_late: bool) {
         let ns = |from: Instant| {
             let time = performed.answered.saturating_duration_since(from);
@@ -80,7 +80,7 @@ impl Record {
         self.last_answer = self.last_answer.max(Some(performed.answered));
     }
 
-    /// Counted in a series of its own, since the request is not known.
+    /// Records an operation that was not sent. It is counted in a separate series, because its request is unknown.
     pub(super) fn unsent(&mut self, failure: &ApiFailure) {
         self.failed("not sent", failure);
     }
@@ -97,7 +97,7 @@ impl Record {
         }
         let messages = self.messages.entry(failure.class.clone()).or_default();
         let mut at = messages.len();
-        // Objects that exist already have the same class as conflicts, and must not crowd their messages out.
+        // AlreadyExists errors have the same class as conflicts, and must not displace the conflict messages.
         if failure.code == Code::Conflict {
             at = at.min(self.conflicts);
             self.conflicts += 1;
@@ -108,7 +108,7 @@ impl Record {
         }
     }
 
-    /// Numbers of succeeded and failed operations.
+    /// Returns the numbers of succeeded and failed operations.
     pub(super) fn progress(&self) -> (u64, u64) {
         self.series.values().fold((0, 0), |(done, failed), series| {
             (done + series.succeeded, failed + series.failed)
@@ -122,7 +122,7 @@ impl Record {
         let length = self
             .last_answer
             .map_or(Duration::ZERO, |last| last.saturating_duration_since(start));
-        // The last action fills its place in the schedule like all others: three at 2/s take 1.5 s, not 1 s.
+        // The last action occupies a full interval like all others: three actions at 2/s take 1.5 s, not 1 s.
         let is_whole = self.error.is_none() && self.started_actions > 1;
         let next_due_ns = self.pace.intended_ns(self.started_actions, 0);
         let scheduled = next_due_ns.filter(|_| is_whole).unwrap_or_default();

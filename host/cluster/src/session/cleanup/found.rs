@@ -1,4 +1,4 @@
-//! What was found of a run, and why it is still there.
+//! An object that the cleanup has listed, and the reason why it still exists.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ pub(super) struct Found {
     pub(super) namespace: String,
     pub(super) name: String,
     pub(super) uid: String,
-    /// True if its deletion has begun.
+    /// Whether the object has a deletion timestamp.
     pub(super) leaving: bool,
     pub(super) holding: String,
 }
@@ -42,7 +42,7 @@ fn holding(metadata: &Value) -> String {
     }
 }
 
-/// Why a namespace is still there: what its conditions say of its content, else its own finalizers.
+/// Describes why a namespace still exists: the messages of its conditions or, if there are none, its own finalizers.
 pub(crate) fn what_holds(namespace: &Value) -> String {
     let said: Vec<&str> = items_of(&namespace["status"]["conditions"])
         .filter(|condition| condition["status"] == "True")

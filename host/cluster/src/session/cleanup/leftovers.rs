@@ -19,7 +19,7 @@ use crate::{
 pub struct StartedGroup {
     /// The run that started the group.
     pub outer: RunId,
-    /// The group's own id.
+    /// The group's own run ID.
     pub run: RunId,
     pub namespace: String,
     /// Name of the group's Job.
@@ -27,7 +27,7 @@ pub struct StartedGroup {
     pub age: Option<Duration>,
 }
 
-/// Runner groups that exist and that a run has started for its load: the run `outer`, or any.
+/// Lists the existing runner groups that were started by the run `outer`, or by any run if it is `None`.
 pub async fn started_groups(
     cluster: &Cluster,
     outer: Option<&RunId>,
@@ -52,7 +52,7 @@ pub async fn started_groups(
             }
         })
         .await?;
-    // In its own namespaces a run's plugin may set any labels, so groups there do not count.
+    // A run's plugin can set arbitrary labels in its own namespaces, so ignore groups in those namespaces.
     let places: BTreeSet<String> = found
         .iter()
         .map(|group: &StartedGroup| group.namespace.clone())
@@ -73,7 +73,7 @@ pub async fn started_groups(
 
 pub(crate) fn age(created: &Value) -> Option<Duration> {
     let created: jiff::Timestamp = created.as_str()?.parse().ok()?;
-    // `None` if the clock of this machine is behind the server's.
+    // `None` if the local clock is behind the server's.
     SystemTime::now()
         .duration_since(SystemTime::from(created))
         .ok()

@@ -1,4 +1,4 @@
-//! One look at one kind: lists the objects with the run's label, and deletes them.
+//! One cleanup pass over one kind: lists the objects with the run label and deletes them.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -15,50 +15,50 @@ use crate::{
     api::{ApiFailure, Cluster, Code, DeleteOptions, Resource, Scope, json::full_name},
 };
 
-/// No object has this label, so that its absence selects all objects.
+/// No object has this label, so a selector for its absence matches all objects.
 const NOBODYS_LABEL: &str = "kperf-host.io/nobodys";
-/// Longest wait for shortening the grace period of a namespace's pods.
+/// Timeout for the request that shortens the grace period of a namespace's pods.
 const HURRY: Duration = Duration::from_secs(10);
-/// Objects of a kind that are deleted by name at once.
+/// Maximum number of concurrent deletions by name, per kind.
 const PARALLEL: usize = 16;
 
-/// A kind, and the namespaces in which the run says it created it; empty = anywhere.
+/// A kind to clean up, and the namespaces in which the run recorded it; empty = all namespaces.
 #[derive(Clone, Debug)]
 pub(super) struct Target {
     pub(super) resource: Arc<Resource>,
     pub(super) namespaces: BTreeSet<String>,
-    /// For the kind Namespace, which cannot be looked for in namespaces: names to ask for one by one.
+    /// For the kind Namespace, which is cluster-scoped: the names to fetch individually.
     pub(super) names: BTreeSet<String>,
 }
 
 impl Target {
-    /// True if the run created the kind in its own namespaces only.
+    /// Returns whether the run created the kind only in its own namespaces.
     pub(super) fn is_within_own(&self, recorded: &RunObjects) -> bool {
         let mut namespaces = self.namespaces.iter();
         namespaces.all(|namespace| recorded.created_namespace(namespace))
     }
 }
 
-/// Objects with the run's label.
+/// Objects with the run label.
 #[derive(Debug, Default)]
 pub(super) struct Labelled {
     /// Created by the run.
     pub(super) ours: Vec<Found>,
-    /// Not created by the run: `NAMESPACE/NAME` or `NAME`.
+    /// Not created by the run, as `NAMESPACE/NAME` or `NAME`.
     pub(super) others: BTreeSet<String>,
 }
 
-/// What there was of one kind when it was deleted.
+/// The result of one pass over one kind.
 #[derive(Debug, Default)]
 pub(super) struct Look {
     /// `None` if the kind could not be listed.
     pub(super) found: Option<Labelled>,
     pub(super) error: Option<ApiFailure>,
-    /// True if another look would fail in the same way.
+    /// Whether another pass would fail in the same way.
     pub(super) hopeless: bool,
 }
 
-/// True if the failure may be gone the next time.
+/// Returns whether a retry may succeed.
 pub(super) fn is_passing(failure: &ApiFailure) -> bool {
     matches!(
         failure.code,
@@ -71,7 +71,7 @@ pub(super) fn is_passing(failure: &ApiFailure) -> bool {
 pub(super) struct Looker {
     pub(super) cluster: Cluster,
     pub(super) run: RunId,
-    /// Without a record everything with the run's label is the run's.
+    /// Without a record, the run owns every object with its label.
     pub(super) recorded: Option<Arc<RunObjects>>,
     pub(super) until: Instant,
 }
@@ -80,7 +80,7 @@ impl Looker {
     pub(super) async fn look_at(&self, target: &Target) -> Look {
         let found = match self.list(target).await {
             Ok(found) => found,
-            // The kind itself is gone, and its objects with it.
+            // The kind no longer exists, and neither do its objects.
             Err(failure) if failure.code == Code::NotFound => Labelled::default(),
             Err(failure) => {
                 return Look {
@@ -99,8 +99,8 @@ impl Looker {
         look
     }
 
-    /// Lists the objects with the run's label in the whole cluster or, where that is forbidden, in the namespaces (for
-    /// the kind Namespace: under the names) that the run recorded.
+    /// Lists the objects with the run label cluster-wide. If that is forbidden, lists them in the namespaces that the
+    /// run recorded or, for the kind Namespace, fetches them by their recorded names.
     async fn list(&self, target: &Target) -> Result<Labelled, ApiFailure> {
         let resource = &target.resource;
         let forbidden = match self.list_in(resource, "").await {
@@ -111,7 +111,7 @@ impl Looker {
         if resource.namespaced && !target.namespaces.is_empty() {
             for namespace in &target.namespaces {
                 match self.list_in(resource, namespace).await {
-                    // With a namespace the rights in it may be gone as well.
+                    // The permissions in a namespace may have been deleted with it.
                     Err(gone) if gone.code == Code::NotFound => {}
                     found => {
                         let found = found?;
@@ -144,7 +144,8 @@ impl Looker {
         Scope::namespace(namespace).labels(self.run.selector())
     }
 
-    /// Checks the label again, although the server selected by it: no other object must ever be deleted.
+    /// Classifies an object as owned or foreign. Checks the label again although the server selected by it, because an
+    /// object without the label must never be deleted.
     fn sort(&self, resource: &Resource, metadata: &Value, all: &mut Labelled) {
         if !self.run.owns(metadata) {
             return;
@@ -154,13 +155,13 @@ impl Looker {
         if self.recorded.as_ref().is_none_or(is_ours) {
             all.ours.push(found);
         } else if metadata["ownerReferences"].is_null() {
-            // An object with an owner may have the owner's labels, and is deleted with it.
+            // A dependent object may inherit its owner's labels, and is deleted with its owner.
             all.others.insert(full_name(&found.namespace, &found.name));
         }
     }
 
     async fn ask_to_go(&self, resource: &Arc<Resource>, found: &[Found]) -> Result<(), ApiFailure> {
-        // The server does not delete namespaces by selector.
+        // Namespaces cannot be deleted by selector.
         let can_select = resource.can("deletecollection") && !resource.is("", "namespaces");
         let is_selected = |object: &&Found| {
             let recorded = self.recorded.as_ref();
@@ -180,7 +181,7 @@ impl Looker {
         first_failure.and(self.delete_each(resource, others).await)
     }
 
-    /// Deletes by name and UID, so that a new object of the same name stays.
+    /// Deletes by name with a UID precondition, so that a new object with the same name is not deleted.
     async fn delete_each(
         &self,
         resource: &Arc<Resource>,
@@ -212,14 +213,14 @@ impl Looker {
             match deleting.join_next().await {
                 None => return first_failure,
                 Some(Ok(result)) => first_failure = first_failure.and(result),
-                // Only a panic ends a deletion here; the others go on.
+                // The task panicked. Continue with the other deletions.
                 Some(Err(error)) => tracing::error!(%error, "a deletion was lost"),
             }
         }
     }
 }
 
-/// Gives pods one second to end instead of the usual half a minute.
+/// Gives pods a grace period of one second instead of the default 30 seconds.
 fn options(resource: &Resource) -> DeleteOptions {
     DeleteOptions {
         grace_period_seconds: resource.is("", "pods").then_some(1),
@@ -227,8 +228,8 @@ fn options(resource: &Resource) -> DeleteOptions {
     }
 }
 
-/// Shortens the grace period of all pods in a namespace that is being deleted, since the namespace stays until they are
-/// gone. Where the user may not do that, pods keep their grace period.
+/// Shortens the grace period of all pods in a terminating namespace, which cannot be removed until they are gone. If
+/// the user lacks the permission, the pods keep their grace period.
 async fn hurry_pods(cluster: &Cluster, namespace: &str, until: Instant) {
     let pods = Resource {
         version: "v1".to_owned(),

@@ -41,7 +41,7 @@ struct Tally {
 /// The objects of one resource, by run and namespace. A Namespace counts as being in itself.
 type Tallies = BTreeMap<(RunId, String), Tally>;
 
-/// Searches the resources that [`super::clean`] searches without a record. Fails only if discovery fails.
+/// Searches the same resources as [`super::clean_up`] does without a record. Fails only if discovery fails.
 pub async fn runs(cluster: &Cluster, timeout: Duration) -> Result<FoundRuns, ApiFailure> {
     let deadline = Instant::now() + timeout;
     let mut pending = deletable_resources(cluster, deadline).await?.into_iter();

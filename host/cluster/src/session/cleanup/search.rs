@@ -1,11 +1,12 @@
-//! The search for labelled objects. Deleting a run and listing runs share it, so that both find the same objects.
+//! Searches for labelled objects. Both cleanup and the listing of runs use this module, so that they find the same
+//! objects.
 
 use serde_json::Value;
 use tokio::time::Instant;
 
 use crate::api::{ApiFailure, Cluster, Code, Pages, Resource, Scope};
 
-/// Resources that are searched concurrently.
+/// Number of resources that are searched concurrently.
 pub(super) const CONCURRENCY: usize = 16;
 
 pub(super) async fn timely<T>(
@@ -21,13 +22,13 @@ pub(super) async fn timely<T>(
     }
 }
 
-/// All resources in which a run without a record may have objects, custom resources included.
+/// Returns all resources in which a run without a record may have objects, including custom resources.
 pub(super) async fn deletable_resources(
     cluster: &Cluster,
     deadline: Instant,
 ) -> Result<Vec<Resource>, ApiFailure> {
     let mut resources = timely(deadline, cluster.resources()).await?;
-    // Events expire by themselves.
+    // Events expire automatically.
     resources.retain(|resource| {
         resource.can("list") && resource.can("delete") && resource.plural != "events"
     });

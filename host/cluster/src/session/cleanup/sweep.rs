@@ -1,4 +1,4 @@
-//! The work of a clean-up: delete and look again, until nothing is left or the time is over.
+//! The cleanup loop: deletes and lists objects repeatedly, until none are left or the deadline passes.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -19,28 +19,28 @@ use crate::{
     api::{ApiFailure, Cluster, Code, Resource},
 };
 
-/// Time for the server to finish creations that it did not answer, before the last look.
+/// Delay before the final pass, so that the server can finish creations for which no response arrived.
 const SETTLE: Duration = Duration::from_secs(2);
-/// First and longest pause between two looks at the same kinds.
+/// Initial and maximum delay between two passes over the same kinds.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(1));
-/// Most objects of each resource that are reported by name.
+/// Maximum number of objects per resource that are reported by name.
 const MAX_NAMED: usize = 100;
 const ERRORS_KEPT: usize = 20;
 const NAMED_IN_NOTE: usize = 5;
 
 #[derive(Debug, Default)]
 struct State {
-    /// Namespaces and names.
+    /// Namespace and name of every owned object that was listed.
     seen: BTreeSet<(String, String)>,
     left: Vec<Found>,
-    /// Objects with the run's label that the run did not create.
+    /// Objects with the run label that the run did not create.
     others: BTreeSet<String>,
     error: Option<ApiFailure>,
-    /// `None` if objects of the kind live in no namespace.
+    /// `None` for a cluster-scoped kind.
     within: Option<Within>,
 }
 
-/// Where objects of a namespaced kind can be.
+/// The namespaces in which the run may have objects of a namespaced kind.
 #[derive(Debug, PartialEq, Eq)]
 enum Within {
     /// Only in namespaces that the run created.
@@ -59,7 +59,7 @@ pub(super) struct Sweep<'a> {
     states: BTreeMap<String, State>,
 }
 
-/// Definitions of kinds go after their objects, namespaces after everything.
+/// Returns the deletion order: CRDs after their objects, and namespaces last.
 fn stage(resource: &Resource) -> usize {
     if resource.is("", "namespaces") {
         2
@@ -86,7 +86,7 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// Kinds to look at. Waits for a server that is away.
+    /// Returns the kinds to clean up. Retries discovery while the server is unreachable.
     pub(super) async fn targets(&self) -> Result<Vec<Target>, ApiFailure> {
         if let Some(recorded) = &self.recorded {
             return Ok(recorded
@@ -140,12 +140,12 @@ impl<'a> Sweep<'a> {
         for (number, mut targets) in stages.into_iter().enumerate() {
             let left = self.deadline.saturating_duration_since(Instant::now());
             let until = if number == 2 {
-                // A namespace takes along what could not be deleted before it. The rest of the time is for the last
-                // look.
+                // Deleting a namespace also deletes the objects that earlier stages could not. The remaining time is
+                // reserved for the final pass.
                 targets.append(&mut unfinished);
                 Instant::now() + left * 9 / 10
             } else {
-                // Objects that hang must leave time for the next stage.
+                // Objects that are stuck must not use up the time of the next stage.
                 Instant::now() + left / 2
             };
             unfinished.append(&mut self.stage(targets, until, progress).await);
@@ -153,8 +153,8 @@ impl<'a> Sweep<'a> {
         self.last_look(all, unfinished, progress).await;
     }
 
-    /// Looks again at kinds that are not done or could not be looked at, as their namespace may have taken them along,
-    /// and at all that the run recorded.
+    /// Rechecks the kinds that are unfinished or could not be listed, because their objects may have been deleted with
+    /// their namespace. Also rechecks the kinds that the run recorded.
     async fn last_look(
         &mut self,
         all: Vec<Target>,
@@ -167,7 +167,7 @@ impl<'a> Sweep<'a> {
             let is_clean =
                 state.is_some_and(|state| state.error.is_none() && state.left.is_empty());
             match &self.recorded {
-                // Nothing can be created in a namespace that is gone.
+                // Nothing can be created in a deleted namespace.
                 Some(recorded) => {
                     !(is_clean
                         && are_namespaces_gone
@@ -187,7 +187,7 @@ impl<'a> Sweep<'a> {
         if let Some(recorded) = &self.recorded
             && are_namespaces_gone
         {
-            // With a namespace the rights in it are gone.
+            // The permissions in a namespace are deleted with it.
             for target in &mut targets {
                 let is_other = |namespace: &String| !recorded.created_namespace(namespace);
                 target.namespaces.retain(is_other);
@@ -206,7 +206,7 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// Returns the targets that are not done.
+    /// Repeats passes over the targets until they are clean or the deadline is near. Returns the unfinished targets.
     async fn stage(
         &mut self,
         mut targets: Vec<Target>,
@@ -241,7 +241,7 @@ impl<'a> Sweep<'a> {
                             unfinished.push(target);
                         }
                     }
-                    // Only a panic ends a look here; the others go on.
+                    // The task panicked. Continue with the other kinds.
                     Some(Err(error)) => tracing::error!(%error, "a look at a kind was lost"),
                 }
             }
@@ -255,7 +255,7 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// Returns true if the target needs another look.
+    /// Records the result of a pass. Returns whether the target needs another pass.
     fn note(&mut self, target: &Target, look: Look) -> bool {
         let state = self.states.entry(target.resource.to_string()).or_default();
         state.within = target.resource.namespaced.then(|| match &self.recorded {
@@ -285,7 +285,7 @@ impl<'a> Sweep<'a> {
         }
     }
 
-    /// True if the run's namespaces were looked for, and none is left.
+    /// Returns whether the run's namespaces were listed and none remains.
     fn are_namespaces_gone(&self) -> bool {
         self.states
             .get("namespaces")
@@ -298,7 +298,7 @@ impl<'a> Sweep<'a> {
         for (resource, mut state) in self.states {
             if are_namespaces_gone && let Some(note) = state.taken_along() {
                 report.notes.push(format!("{resource}: {note}"));
-                // These are from a look before the namespaces went.
+                // These come from a pass before the namespaces were deleted.
                 state.left.clear();
                 state.error = None;
             }
@@ -330,7 +330,7 @@ impl<'a> Sweep<'a> {
 }
 
 impl State {
-    /// A note about objects that have the run's label and are not the run's.
+    /// Returns a note about objects that have the run label but were not created by the run.
     fn left_alone(&self) -> Option<String> {
         let named: Vec<&str> = self.others.iter().map(String::as_str).collect();
         let (named, more) = named.split_at(named.len().min(NAMED_IN_NOTE));
@@ -348,7 +348,7 @@ impl State {
         ))
     }
 
-    /// A note that replaces the error once the run's namespaces are gone; `None` if it stays an error.
+    /// Returns a note that replaces the error once the run's namespaces are gone, or `None` if it remains an error.
     fn taken_along(&self) -> Option<String> {
         let error = self.error.as_ref()?;
         match self.within.as_ref()? {

@@ -1,15 +1,15 @@
-//! Changes of objects outside the run's namespaces that may touch metadata by which others act: tried without effect
-//! first.
+//! Validates a write with a server-side dry run if it may touch protected metadata of an object outside the run's
+//! namespaces.
 //!
-//! Only the server knows what a patch comes to. So a dry run asks it, and the answer is compared with the object as it
-//! was. The change is then sent for that very version of the object. These changes are refused, since by them a run
-//! that may change an object could delete it, or bring pods to the nodes:
+//! Only the server knows the result of a patch. The result of the dry run is therefore compared with the current
+//! object, and the write is then sent with a precondition on that resource version. The following changes are denied,
+//! because they would let a run that may modify an object delete it, or give pods access to the nodes:
 //!
-//! | change | what it would do |
+//! | change | effect |
 //! | --- | --- |
-//! | a label of the host | the host deletes by its labels: at the end of a run, with a node pool or a runner group |
-//! | a new owner | the server deletes an object with its owner; allowed with the right to delete the object |
-//! | a weaker Pod Security level | pods get into the namespace that were kept out |
+//! | a host label | the host deletes objects by label: at the end of a run, or with a node pool or runner group |
+//! | a new owner | the server deletes an object with its owner; allowed if the run may delete the object |
+//! | a weaker Pod Security level | the namespace admits pods that it rejected before |
 
 use serde_json::Value;
 
@@ -25,13 +25,14 @@ use crate::{
 };
 
 impl Session {
-    /// Returns the same change, pinned to the version of the object on which it was tried. `before` is the object as it
-    /// was.
+    /// Returns the same operation, pinned to the resource version that the dry run used. `before` is the current
+    /// object.
     pub(super) async fn dry_run(&self, ready: Ready, before: &Value) -> Result<Ready, ApiFailure> {
         let trial = ready.prepared.dry_run();
         let answer = self.retried(|| self.cluster().send(&trial)).await?;
         let after = transport::parse(trial.series(), &answer)?;
-        // The answer is of another kind, such as a Scale: a number, and nothing else of the object.
+        // The response is of a different kind, such as a Scale, which holds only a replica count and nothing else of
+        // the object.
         if after["kind"] != ready.resource.kind.as_str() {
             return Ok(ready);
         }
@@ -68,7 +69,7 @@ impl Session {
                 is_pinned: true,
                 ..ready
             }),
-            // The object is gone since it was looked at, or its API counts no versions.
+            // The object was deleted after it was read, or its API has no resource versions.
             None => Err(ApiFailure::own(
                 Code::Conflict,
                 format!(

@@ -1,4 +1,4 @@
-//! From an operation to a request: grants, labels, and checks that the server does not make.
+//! Converts an operation to a request: checks grants, sets labels, and validates what the server does not.
 
 use std::sync::Arc;
 
@@ -67,15 +67,16 @@ impl Session {
         }
         let prepared = Prepared::create(&resource, namespace, manifest.value.to_string())?;
         Ok(Ready {
-            // The server would generate another name each time.
+            // A retry would create another object with a different generated name.
             repeatable: Repeatable::if_true(!name.is_empty()),
             creates: true,
             ..Ready::new(prepared, resource, namespace, name, Change::Create)
         })
     }
 
-    /// Sets the host's labels in a manifest for an object that may exist: the run's in its own namespaces, elsewhere
-    /// those that the object has. Returns the object as it is if it is outside the run's namespaces.
+    /// Sets the host labels in the manifest of an object that may already exist: the run label inside the run's
+    /// namespaces, and the object's current host labels elsewhere. Returns the current object if it is outside the
+    /// run's namespaces.
     async fn set_labels(
         &self,
         resource: &Resource,
@@ -130,7 +131,7 @@ impl Session {
         self.dry_run_if_guarded(ready, before).await
     }
 
-    /// For example `eviction`, `scale`, `status`.
+    /// Prepares a request for a subresource such as `eviction`, `scale` or `status`.
     async fn prepare_subresource(
         &self,
         resource: Arc<Resource>,
@@ -156,7 +157,7 @@ impl Session {
             _ => Prepared::update(&resource, namespace, name, subresource, body)?,
         };
         let ready = Ready {
-            // What a second request does, such as another eviction or restart of a VM, is not known here.
+            // The effect of repeating the request, such as a second eviction or VM restart, is unknown.
             repeatable: Repeatable::if_true(
                 verb == Verb::Update && IDEMPOTENT_SUBRESOURCES.contains(&subresource.as_str()),
             ),
@@ -177,21 +178,21 @@ impl Session {
         let body = checked_json("a patch", &operation.body)?;
         let prepared = Prepared::patch(&resource, namespace, name, subresource, patch_type, body)?;
         let ready = Ready {
-            // Steps that append do more the second time.
+            // JSON Patch operations that append to a list are not idempotent.
             repeatable: Repeatable::if_true(patch_type != PatchType::Json),
             ..Ready::new(prepared, resource, namespace, name, operation.change)
         };
         self.dry_run_if_guarded(ready, None).await
     }
 
-    /// Tries a change with a dry run if it may touch metadata by which others act, unless the object is in a namespace
-    /// of the run. `before` is the object as it is, if known.
+    /// Validates a write with a dry run if it may touch protected metadata, unless the object is in one of the run's
+    /// namespaces. `before` is the current object, if known.
     async fn dry_run_if_guarded(
         &self,
         ready: Ready,
         before: Option<Value>,
     ) -> Result<Ready, ApiFailure> {
-        // A namespace loses its Pod Security level with its labels.
+        // Changing a namespace's labels can remove its Pod Security level.
         let may_touch = || {
             ready.resource.is("", "namespaces")
                 || guarded::found_in(ready.prepared.body()).is_some()
@@ -241,14 +242,14 @@ impl Session {
     }
 }
 
-/// JSON as it was parsed, not as it was written: keys that come twice are read in more than one way.
+/// Parses and re-serialises JSON, because parsers disagree about duplicate keys.
 fn checked_json(what: &str, text: &str) -> Result<String, ApiFailure> {
     let parsed: Value = serde_json::from_str(text)
         .map_err(|error| ApiFailure::invalid(format!("{what} is not JSON: {error}")))?;
     Ok(parsed.to_string())
 }
 
-/// Refuses an operation that names another object than its manifest.
+/// Rejects an operation that names a different object than its manifest.
 fn agree(operation: &Operation, manifest: &Manifest) -> Result<(), ApiFailure> {
     for (field, said, carried) in [
         ("apiVersion", &operation.api_version, &manifest.api_version),

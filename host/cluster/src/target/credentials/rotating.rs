@@ -1,4 +1,4 @@
-//! Headers renewed in the background.
+//! Refreshes the `authorization` header in the background.
 
 use std::{
     fmt,
@@ -21,22 +21,22 @@ use parking_lot::RwLock;
 
 use crate::target::{error::TargetError, secrets};
 
-/// How often credentials are renewed. kube itself keeps a token until a minute before it expires, and the kubelet
-/// rewrites a token file well before its token ends.
+/// How often credentials are refreshed. kube caches a token until a minute before it expires, and the kubelet rewrites
+/// a token file well before its token expires.
 const EVERY: Duration = Duration::from_secs(10);
 
-/// Yields the present header `authorization`.
+/// A source of the current `authorization` header.
 pub(super) trait Rotate: Send {
-    /// May block. `is_refused`: the server refuses the last credentials, whatever their expiry says. The error is a
-    /// complete sentence without secrets.
+    /// Returns the current header value, and may block. `was_rejected` means that the server rejected the previous
+    /// credentials, regardless of their expiry. The error is a complete message without secrets.
     fn next(&mut self, is_refused: bool) -> Result<HeaderValue, String>;
 }
 
-/// Headers whose `authorization` is renewed by a thread. The thread ends when this is dropped; nothing waits for it,
-/// because a credential plugin may hang.
+/// Headers whose `authorization` value a background thread refreshes. The thread ends when this value is dropped. It is
+/// not joined, because a credential plugin may hang.
 pub(super) struct Rotating {
     current: Arc<RwLock<Current>>,
-    /// Tells the thread to renew the credentials at once.
+    /// Signals the thread to refresh the credentials immediately.
     refusals: mpsc::Sender<()>,
 }
 
@@ -45,7 +45,8 @@ struct Current {
     after_refusal: Renewal,
 }
 
-/// The renewal after a 401. A server that refuses everything must not make the plugin run again and again.
+/// The state of the refresh after a 401. A server that rejects all credentials must not make the plugin run
+/// continuously.
 enum Renewal {
     None,
     UnderWay,
@@ -134,7 +135,7 @@ impl HeaderProvider for Rotating {
     }
 }
 
-// Names only: the values authorise.
+// Print only the header names, because the values are credentials.
 impl fmt::Debug for Rotating {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let headers = self.headers();

@@ -40,7 +40,7 @@ fn the_clusters_proxy_wins_and_keeps_its_password_to_itself() {
     );
 }
 
-/// The expected values are those of golang.org/x/net/http/httpproxy 0.65.
+/// The expected values come from golang.org/x/net/http/httpproxy 0.65.
 #[test]
 fn the_environment_is_read_as_go_reads_it() {
     for (exceptions, server, proxied) in [
@@ -85,10 +85,10 @@ fn the_environment_is_read_as_go_reads_it() {
         let found = pick(&variables("proxy:3128", exceptions), None, server).unwrap();
         assert_eq!(found.is_some(), proxied, "{exceptions} {server}");
     }
-    // HTTPS_PROXY is not for plain HTTP.
+    // HTTPS_PROXY does not apply to plain HTTP.
     let plain = pick(&variables("proxy:3128", ""), None, "http://192.0.2.1");
     assert!(plain.unwrap().is_none());
-    // An unusable proxy does no harm where none is needed.
+    // An invalid proxy URL is ignored if the proxy is not needed.
     let direct = pick(&variables("ftp://proxy", "*"), None, "https://a");
     assert!(direct.unwrap().is_none());
 }

@@ -1,4 +1,4 @@
-//! Every way to a target, with real files, a real exec plugin and real certificates.
+//! Tests every kind of target source, with real files, exec credential plugins and certificates.
 
 use std::{
     fs,
@@ -49,7 +49,7 @@ impl Home {
 
     async fn resolve(&self, source: &TargetSource) -> Result<ResolvedTarget, String> {
         let result = resolve_in(&self.environment, source).await;
-        // No secret is in any message or `Debug` output.
+        // No message or `Debug` output may contain a secret.
         let shown = match &result {
             Ok(resolved) => format!(
                 "{resolved:?} {:?} {}",
@@ -299,7 +299,7 @@ async fn an_exec_plugin_is_told_whether_it_may_ask_the_user() {
     }
 }
 
-/// Only the server knows that a token without an expiry has ended.
+/// For a token without an expiry time, a 401 is the only sign that it has expired.
 #[tokio::test]
 async fn an_exec_plugin_runs_again_after_a_401() {
     let home = Home::new();
@@ -738,7 +738,7 @@ async fn the_files_of_the_variable_are_merged_and_missing_ones_skipped() {
     );
 }
 
-/// Kubeconfigs in up to three files, with names that meet and values that are missing or empty.
+/// Generates up to three random kubeconfig files, with colliding names and missing or empty values.
 fn drawn_files(seed: u64) -> Vec<String> {
     let mut state = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1;
     let mut draw = |below: u64| {
@@ -797,7 +797,7 @@ fn drawn_files(seed: u64) -> Vec<String> {
     (0..count).map(&mut file).collect()
 }
 
-/// The same server, user and namespace as kubectl finds.
+/// The server, user and namespace must be the same as kubectl's.
 #[test]
 fn kubeconfigs_are_merged_as_kubectl_merges_them() {
     const SEEDS: u64 = 16;
@@ -833,7 +833,7 @@ fn kubeconfigs_are_merged_as_kubectl_merges_them() {
         };
         let loaded = load(&home.environment, &source);
         let Some(server) = seen["clusters"][0]["cluster"]["server"].as_str() else {
-            // `get` and the like go on without the user.
+            // Commands such as `kubectl get` continue without the user.
             let is_anonymous = String::from_utf8_lossy(&output.stderr).contains("locate user");
             assert_eq!(loaded.is_ok(), is_anonymous, "{texts}\n{output:?}");
             continue;
@@ -987,7 +987,7 @@ async fn a_kubeconfig_that_is_no_file() {
 
 #[tokio::test]
 async fn without_an_authority_the_systems_roots_are_used() {
-    // On a machine without any roots this is a clear error, not a panic.
+    // On a machine without root certificates, the result must be an error, not a panic.
     match Home::new().resolve(&flags("https://192.0.2.1")).await {
         Ok(resolved) => assert!(resolved.target.tls.is_some()),
         Err(message) => assert!(message.contains("TLS: "), "{message}"),

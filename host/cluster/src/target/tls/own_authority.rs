@@ -1,7 +1,7 @@
-//! Servers whose certificate is its own authority, as `kubeadm`-like tools and simple proxies make them.
+//! Support for self-signed server certificates, as created by `kubeadm`-like tools and simple proxies.
 //!
-//! If such a certificate may sign others (`CA:TRUE`), webpki refuses it as that of a server. OpenSSL and Go do not, and
-//! kubectl works with it: the user trusts this very certificate.
+//! webpki rejects a CA certificate (`CA:TRUE`) as a server certificate. OpenSSL and Go accept it, and so does kubectl,
+//! because the user trusts exactly this certificate.
 
 use std::sync::Arc;
 
@@ -16,10 +16,10 @@ use rustls::{
 };
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
-/// webpki's message for a certificate whose only fault is that it may sign others.
+/// webpki's error for a server certificate whose only defect is that it is a CA certificate.
 const MAY_SIGN_OTHERS: &str = "CaUsedAsEndEntity";
 
-/// Verifies as webpki does, but accepts a server whose own certificate the user trusts.
+/// Verifies like webpki, but also accepts a server certificate that is itself one of the trusted CA certificates.
 #[derive(Debug)]
 pub(super) struct OwnAuthority {
     webpki: Arc<WebPkiServerVerifier>,
@@ -27,7 +27,7 @@ pub(super) struct OwnAuthority {
 }
 
 impl OwnAuthority {
-    /// `authorities` are DER.
+    /// `ca_certificates` are DER-encoded.
     pub(super) fn new(authorities: &[Vec<u8>]) -> Result<Self, String> {
         let trusted: Vec<CertificateDer<'static>> = authorities
             .iter()

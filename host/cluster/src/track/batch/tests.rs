@@ -4,7 +4,7 @@ use hyper::body::Frame;
 
 use super::*;
 
-/// An endless body that is not ready for the first so many polls.
+/// An endless body that returns `Pending` for the given number of polls.
 struct Slow(u32);
 
 impl Body for Slow {
@@ -27,7 +27,7 @@ impl Body for Slow {
 #[tokio::test]
 async fn what_was_there_at_once_is_so_over_several_batches() {
     let before = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
-    // The connection gets one turn to read what has come already.
+    // The reader yields once, so that the connection can read data that has already arrived.
     for (in_vain, is_wait) in [(0, false), (1, false), (2, true)] {
         let (mut body, mut since) = (Slow(in_vain), before);
         let mut batch = Vec::new();

@@ -1,4 +1,4 @@
-//! The books against lines as API servers write them.
+//! Tests the object store with watch events in the format that API servers send.
 
 use serde_json::{Value, json};
 
@@ -156,7 +156,7 @@ fn an_api_time_may_come_later() {
     for n in 0..2 {
         ledger.event(&line("ADDED", &pod(n, 1, &bare)), 1).unwrap();
     }
-    // The pod was unready in between: the field has the time at which it got ready again.
+    // Pod 1 was not ready in between, so its field will hold the time at which it became ready again.
     ledger
         .event(&line("MODIFIED", &pod(1, 2, &conditions("False"))), 2)
         .unwrap();
@@ -179,7 +179,7 @@ fn what_was_read_at_once_is_not_apart() {
         let line = line(kind, &pod(n, 1, status));
         ledger.line(&line, read, &mut |_| Origin::Live).unwrap();
     };
-    // Two events, in two reads; two events in one; one event of a pod that is made as it is.
+    // Pod 1: two events in separate bursts. Pod 2: two events in one burst. Pod 3: created in its final state.
     enter(1, "ADDED", &json!({}), 10, 10);
     enter(1, "MODIFIED", &conditions("True"), 30, 30);
     enter(2, "ADDED", &json!({}), 41, 40);
@@ -232,7 +232,7 @@ fn a_list_says_who_is_gone_and_counts_nobody_twice() {
     let meta = ledger.page(&first, 10, Origin::Initial).unwrap();
     ledger.end_list(meta.resource_version, 10);
     assert!(ledger.objects(0..9)[1].stamps[1].unwrap().initial);
-    // 1 becomes ready and 2 vanishes while nobody looks; 3 is new.
+    // While no watch is open, pod 1 becomes ready, pod 2 is deleted and pod 3 is created.
     let second = page(
         &[pod(1, 7, &conditions("True")), pod(3, 8, &json!({}))],
         "9",
@@ -439,7 +439,7 @@ fn paths_lead_to_every_kind_of_place() {
         ("", Some(&*object.to_string())),
     ] {
         let mut spec = pods();
-        // Also wants the values around it, so that wholes and parts are read at once.
+        // Also capture the enclosing values, so that parents and their children are extracted in one pass.
         spec.capture = vec![path.into(), "/list".into(), "/map".into()];
         let mut ledger = Ledger::new(&spec, &TrackOptions::default()).unwrap();
         ledger.event(&line("ADDED", &object), 1).unwrap();
@@ -455,7 +455,7 @@ fn paths_lead_to_every_kind_of_place() {
 #[test]
 fn pods_that_find_no_node_are_counted_with_the_schedulers_reason() {
     let mut ledger = ledger();
-    // As kube-scheduler writes it; the API server replaces the condition when the pod is bound.
+    // The condition as kube-scheduler writes it. The API server replaces it when the pod is bound.
     let waits = json!({"conditions": [{
         "type": "PodScheduled", "status": "False", "reason": "Unschedulable",
         "message": "0/3 nodes are available: 3 Insufficient cpu. preemption: 0/3 nodes are available: 3 No preemption victims found for incoming pod.",

@@ -61,6 +61,6 @@ fn equal_paths_share_a_slot() {
     spec.capture = vec!["/metadata/uid".into(), "/x".into(), "/x".into()];
     let plan = Plan::compile(&spec).unwrap();
     assert_eq!(plan.captures, [UID, 4, 4]);
-    // The last is for pods that find no node.
+    // The last slot is for the message about unschedulable pods.
     assert_eq!(plan.slots, 6);
 }

@@ -44,13 +44,13 @@ fn without_a_uid_the_name_has_to_do() {
     };
     stamps.put(&pods, "a", "b", "", stamp);
     assert_eq!(stamps.get(&pods, "a", "b", ""), Some(stamp));
-    // A tracker gives this text as the UID.
+    // A tracker reports this string as the UID.
     assert_eq!(stamps.get(&pods, "a", "b", "a/b"), Some(stamp));
 }
 
 #[test]
 fn an_entry_is_small() {
-    // A table is never emptier than 7/16 after it grew, and has one byte of its own an entry.
+    // After growing, a hash table is at least 7/16 full, and it has one control byte for each entry.
     let entry = size_of::<(u128, Stamp)>() + 1;
     assert!(entry * 16 / 7 <= 100, "{entry}");
 }

@@ -1,16 +1,16 @@
-//! What sets are made of, and how their members are called.
+//! The kinds of objects in a data set, and their naming scheme.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum DataKind {
-    /// Payload in `data.data`.
+    /// The payload is in `data.data`.
     ConfigMap,
-    /// Like a ConfigMap; of type Opaque.
+    /// An Opaque Secret. The payload is in `data.data`.
     Secret,
-    /// For virtual nodes.
+    /// Runs on virtual nodes.
     DaemonSet,
-    /// For virtual nodes, or for none. Payload in an environment variable.
+    /// Runs on virtual nodes, or stays unscheduled. The payload is in an environment variable.
     Pod,
-    /// Payload in `message`. The server deletes Events after a while, an hour by default.
+    /// The payload is in `message`. The API server deletes Events after their TTL, which is one hour by default.
     Event,
 }
 
@@ -50,7 +50,7 @@ impl DataKind {
         }
     }
 
-    /// Name of the i-th object of a set.
+    /// Returns the name of the object at `index` in a set.
     pub(super) fn member(self, set: &str, index: u64) -> String {
         format!("{}{set}-{index}", self.prefix())
     }
@@ -65,15 +65,15 @@ impl DataKind {
         }
     }
 
-    /// Set and index, from the name of an object.
+    /// Parses an object name into the set name and the index.
     pub(super) fn parse(self, name: &str) -> Option<(&str, u64)> {
         let (set, index) = name.strip_prefix(self.prefix())?.rsplit_once('-')?;
-        // No member has an index such as `007` or `+7`.
+        // Members never have an index such as `007` or `+7`.
         let number: u64 = index.parse().ok()?;
         (!set.is_empty() && number.to_string() == index).then_some((set, number))
     }
 
-    /// Value of the label `app`.
+    /// The value of the `app` label.
     pub(super) fn app(self) -> &'static str {
         match self {
             Self::DaemonSet => "fake-daemonset",
@@ -81,7 +81,7 @@ impl DataKind {
         }
     }
 
-    /// The label that names the set.
+    /// The key of the label that contains the set name.
     pub(super) fn set_label(self) -> &'static str {
         match self {
             Self::ConfigMap => "cmName",
@@ -92,8 +92,8 @@ impl DataKind {
         }
     }
 
-    /// True if the name alone makes an object a member. A DaemonSet of another user may have such a name, so that the
-    /// label is needed too.
+    /// True if the name alone identifies an object as a member. An unrelated DaemonSet may have a matching name, so
+    /// DaemonSets need the label too.
     pub(super) fn is_known_by_name(self) -> bool {
         !self.prefix().is_empty()
     }

@@ -1,4 +1,4 @@
-//! Finds sets by the names of their objects.
+//! Lists data sets, based on the names of their objects.
 
 use std::collections::{BTreeMap, HashSet};
 
@@ -17,9 +17,9 @@ use crate::{api::Cluster, session::Session};
 pub struct DataSet {
     pub name: String,
     pub namespace: String,
-    /// Payload of the first object, bytes.
+    /// The payload size of the first object, in bytes.
     pub size: u64,
-    /// Objects of one group, as far as labels tell.
+    /// The number of objects in one group, as inferred from the labels.
     pub group_size: u64,
     pub total: u64,
 }
@@ -27,12 +27,12 @@ pub struct DataSet {
 #[derive(Default)]
 struct Counted {
     indices: HashSet<u64>,
-    /// Index of the first object of the second group.
+    /// The index of the first object in the second group.
     second_group: Option<u64>,
     first: Option<(u64, String)>,
 }
 
-/// In the order of their names; `names` empty = all sets.
+/// Lists the sets, sorted by name. If `names` is empty, all sets are listed.
 pub async fn list(
     cluster: &Cluster,
     kind: DataKind,
@@ -73,7 +73,7 @@ pub async fn list(
         let total = counted.indices.len() as u64;
         let first = counted.first.map(|(_, name)| name).unwrap_or_default();
         let object = session.find(kind.api_version(), kind.kind(), namespace, &first);
-        // The object may have been deleted meanwhile.
+        // The object may have been deleted since it was listed.
         let object = object.await.map_err(DataError::api(&what))?;
         let size = object.map_or(0, |object| payload_bytes(kind, &object));
         found.push(DataSet {

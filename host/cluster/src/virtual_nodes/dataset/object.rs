@@ -1,4 +1,4 @@
-//! A member of a set as an object.
+//! Builds the manifest of a data set member.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use kperf_splitmix::SplitMix64;
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{DataKind, DataSpec};
 use crate::virtual_nodes::nodepool::{TAINT_KEY, TYPE, TYPE_LABEL};
 
-/// The payload depends on set and index alone, so that a set is the same each time.
+/// Builds a member's manifest. The payload depends only on the set name and the index, so a set is reproducible.
 pub(super) fn object(spec: &DataSpec, index: u64) -> Value {
     let kind = spec.kind;
     let mut object = json!({
@@ -45,7 +45,7 @@ pub(super) fn object(spec: &DataSpec, index: u64) -> Value {
 pub(super) fn payload_bytes(kind: DataKind, object: &Value) -> u64 {
     let text = match kind {
         DataKind::ConfigMap => &object["data"]["data"],
-        // base64 makes the text longer by a third, and pads it.
+        // Decode the payload, because base64 adds a third to its length, plus padding.
         DataKind::Secret => {
             let text = object["data"]["data"].as_str().unwrap_or_default();
             return STANDARD.decode(text).map_or(0, |bytes| bytes.len() as u64);
@@ -71,7 +71,7 @@ fn daemon_set(spec: &DataSpec, index: u64) -> Value {
 fn pod(spec: &DataSpec, index: u64) -> Value {
     let mut pod = on_virtual_nodes();
     pod["containers"][0]["env"] = json!([{"name": "PAYLOAD", "value": letters(spec, index)}]);
-    // Deleted at once, even if its node is no longer played.
+    // Without a grace period the pod is deleted immediately, even if its node is no longer simulated.
     pod["terminationGracePeriodSeconds"] = json!(0);
     if spec.is_unscheduled {
         pod["schedulerName"] = json!("nobody");
@@ -79,7 +79,7 @@ fn pod(spec: &DataSpec, index: u64) -> Value {
     pod
 }
 
-/// A pod that only virtual nodes take.
+/// A pod spec that can only be scheduled on virtual nodes.
 fn on_virtual_nodes() -> Value {
     json!({
         "affinity": {"nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {
@@ -92,10 +92,10 @@ fn on_virtual_nodes() -> Value {
     })
 }
 
-/// Letters that look random, and so do not compress well.
+/// Generates pseudo-random letters, which compress poorly.
 fn letters(spec: &DataSpec, index: u64) -> String {
     const ALPHABET: &[u8; 64] = b"abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijkl";
-    // FNV-1a: the same on every machine.
+    // FNV-1a gives the same seed on every machine.
     let seed = spec
         .name
         .bytes()
@@ -108,7 +108,7 @@ fn letters(spec: &DataSpec, index: u64) -> String {
     let mut text = String::with_capacity(size);
     while text.len() < size {
         let mut bits = random.next_u64();
-        // Ten letters of six bits.
+        // Each random number yields ten letters of six bits.
         for _ in 0..10.min(size - text.len()) {
             text.push(char::from(ALPHABET[usize::from(bits as u8 & 63)]));
             bits >>= 6;

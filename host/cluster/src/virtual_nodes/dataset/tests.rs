@@ -5,7 +5,7 @@ fn the_defaults_can_be_made() {
     for kind in DataKind::ALL {
         DataSpec::new(kind, "x").validate().unwrap();
     }
-    // kperf refuses a group that is larger than the whole.
+    // Unlike kperf, a group size larger than the total is accepted.
     let spec = DataSpec::new(DataKind::ConfigMap, "x");
     assert!(spec.group_size > spec.total);
 }

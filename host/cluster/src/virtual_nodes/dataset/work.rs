@@ -1,4 +1,4 @@
-//! Creates and deletes sets at a pace.
+//! Creates and deletes data sets at a limited rate.
 
 use std::{sync::Arc, time::Duration};
 
@@ -15,15 +15,15 @@ use crate::{
 };
 use kperf_load::Stop;
 
-/// How often a new namespace is tried until it takes pods, and the pause in between.
+/// The number of attempts to create the first pod in a new namespace, and the delay between attempts.
 const ACCOUNT_TRIES: u32 = 100;
 const ACCOUNT_PAUSE: Duration = Duration::from_millis(100);
-/// A part of the server's refusal to change a pod that exists.
+/// Part of the API server's error message for a change to an existing pod.
 const UNCHANGEABLE: &str = "pod updates may not change fields";
 
 #[derive(Debug, thiserror::Error)]
 pub enum DataError {
-    /// The request makes no sense; nothing was sent.
+    /// The arguments are invalid; no request was sent.
     #[error("{0}")]
     Invalid(String),
     #[error("{what}: {source}")]
@@ -37,9 +37,11 @@ impl DataError {
     }
 }
 
-/// Creates a set, and its namespace if there is none. Objects that exist get the same content, but for pods, which
-/// cannot be changed. The first failure ends the work, and removes a namespace that is new and empty. `progress` gets
-/// the number of objects that are there. Needs a tokio runtime.
+/// Creates a set, and its namespace if necessary. Existing objects are updated to the same content, except for pods,
+/// which are immutable.
+///
+/// The first failure aborts the operation, and removes the namespace if it is new and empty. `progress` receives the
+/// number of objects applied so far. Requires a tokio runtime.
 pub async fn add(
     cluster: &Cluster,
     spec: &DataSpec,
@@ -90,8 +92,8 @@ pub async fn add(
     Err(DataError::api(what)(failure))
 }
 
-/// Returns how many objects the set had. `progress` gets how many are gone and how many there were. Needs a tokio
-/// runtime.
+/// Deletes a set, and returns the number of objects that it had. `progress` receives the number of deleted objects and
+/// the total. Requires a tokio runtime.
 #[allow(clippy::too_many_arguments, reason = "whose, where, which, how fast")]
 pub async fn delete(
     cluster: &Cluster,
@@ -138,7 +140,7 @@ pub async fn delete(
     outcome.error.map(failed).map_or(Ok(done), Err)
 }
 
-/// Gives `look` set, index and `metadata` of each object that belongs to a set.
+/// Calls `visit` with the set name, index and `metadata` of each object that belongs to a set.
 pub(super) async fn each_member(
     session: &Session,
     kind: DataKind,
@@ -165,7 +167,7 @@ pub(super) async fn each_member(
         .await
 }
 
-/// Returns true if the namespace is new.
+/// Creates the namespace if it does not exist. Returns true if it was created.
 async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataError> {
     let failed = DataError::api(format!("namespace {name}"));
     match session.get("v1", "Namespace", "", name).await {
@@ -181,8 +183,8 @@ async fn ensure_namespace(session: &Session, name: &str) -> Result<bool, DataErr
     }
 }
 
-/// Deletes a namespace that holds only what every namespace has, even after the user has stopped the command. Returns
-/// false if there are other objects in it.
+/// Deletes a namespace that contains only the default objects, even after the user has interrupted the command. Returns
+/// false if it contains other objects.
 async fn remove_if_empty(cluster: &Cluster, name: &str) -> Result<bool, ApiFailure> {
     let here = Scope::namespace(name);
     for resource in cluster.resources().await? {
@@ -205,8 +207,8 @@ async fn remove_if_empty(cluster: &Cluster, name: &str) -> Result<bool, ApiFailu
     Ok(true)
 }
 
-/// A server refuses pods until its controllers have made the account that they run as: the first pod is tried until
-/// then.
+/// Retries the first pod until the namespace's default ServiceAccount exists. The API server rejects pods until its
+/// controllers have created that ServiceAccount.
 async fn wait_for_account(session: &Session, spec: &DataSpec) {
     let first = object(spec, 0).to_string();
     for _ in 0..ACCOUNT_TRIES {
@@ -214,7 +216,7 @@ async fn wait_for_account(session: &Session, spec: &DataSpec) {
             Err(failure) if failure.message.contains("serviceaccount") => {
                 tokio::time::sleep(ACCOUNT_PAUSE).await;
             }
-            // Other errors come again, and are reported, when the whole set is created.
+            // Other errors recur, and are reported, when the whole set is created.
             _ => return,
         }
     }

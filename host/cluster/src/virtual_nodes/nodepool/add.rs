@@ -1,4 +1,4 @@
-//! Creates a pool: nodes that exist stay, missing ones are created.
+//! Creates a pool. Existing nodes are retained, and missing nodes are created.
 
 use std::{
     collections::{BTreeSet, HashSet},
@@ -30,26 +30,26 @@ use crate::{
     track::trouble::trouble,
 };
 
-/// First pause between two looks at nodes.
+/// The initial interval between node polls.
 const POLL: Duration = Duration::from_millis(500);
-/// Longest pause between two looks. Only whole nodes tell whether they are ready, and sending them must not become the
-/// server's main work.
+/// The maximum interval between node polls. Readiness is only visible in full Node objects, and serving them must not
+/// dominate the server's load.
 const SLOWEST_POLL: Duration = Duration::from_secs(3);
-/// If no node gets ready for so long, the controllers' pods are asked why.
+/// If no node becomes ready for this long, the controller pods are inspected for the cause.
 const SILENCE: Duration = Duration::from_secs(15);
 const LOOKING: &str = "looking at nodes";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Added {
     pub created: u32,
-    /// Nodes that existed.
+    /// The number of nodes that already existed.
     pub found: u32,
-    /// True if there was anything of the pool.
+    /// True if any object of the pool already existed.
     pub existed: bool,
 }
 
-/// Waits until all nodes are ready. A pool of the same shape is completed, one of another shape is an error. What was
-/// created stays after a failure. Needs a tokio runtime.
+/// Creates a pool and waits until all its nodes are ready. An existing pool with the same spec is completed; a
+/// different spec is an error. Created objects remain after a failure. Requires a tokio runtime.
 pub async fn add(
     cluster: &Cluster,
     spec: &PoolSpec,
@@ -68,7 +68,7 @@ pub(super) struct Adding<'a> {
     options: &'a PoolOptions,
     progress: Progress<'a>,
     deadline: Instant,
-    /// Number of ready nodes, and since when it has been the same, or when that was last reported.
+    /// The number of ready nodes, and the time at which it last changed or a stall was last reported.
     silence: Mutex<(u32, Instant)>,
     poll: Mutex<Duration>,
 }
@@ -77,7 +77,7 @@ pub(super) struct Adding<'a> {
 struct Seen {
     present: HashSet<String>,
     ready: u32,
-    /// Nodes that are being deleted, and the name of one: finalizers may keep them.
+    /// The number of terminating nodes, and the name of one of them. Finalizers may block their deletion.
     leaving: u32,
     one_leaving: String,
 }
@@ -109,8 +109,8 @@ impl<'a> Adding<'a> {
         self.first().await?;
         let mut created = 0;
         let mut is_again = false;
-        // A cloud may remove nodes that it does not know before they are ready. These are created again, with a pause
-        // and until the deadline, since the cloud may go on.
+        // A cloud provider may delete unknown nodes before they are ready, and may do so repeatedly. Such nodes are
+        // recreated after a delay, until the deadline.
         loop {
             let seen = self.look().await?;
             let missing = self.missing(0..self.spec.nodes, &seen);
@@ -138,7 +138,8 @@ impl<'a> Adding<'a> {
         })
     }
 
-    /// Fails if other objects have the pool's names, or the pool has another shape. Returns whether it exists.
+    /// Fails if unrelated objects use the pool's names, or if the pool exists with a different spec. Returns whether
+    /// the pool exists.
     pub(super) async fn check(&self) -> Result<bool, PoolError> {
         let (session, spec) = (&self.session, self.spec);
         let foreign = |what: String| PoolError::Foreign {
@@ -192,7 +193,8 @@ impl<'a> Adding<'a> {
         }
     }
 
-    /// Creates the namespace, after waiting for its deletion if the last pool has just gone.
+    /// Creates the namespace and the other shared objects. If the last pool was just deleted, first waits for the
+    /// namespace to terminate.
     pub(super) async fn namespace(&self) -> Result<(), PoolError> {
         while shared::is_terminating(&self.session)
             .await
@@ -233,8 +235,9 @@ impl<'a> Adding<'a> {
         Ok(())
     }
 
-    /// Creates one node for each controller, and waits until these nodes are ready or the controllers run. All nodes at
-    /// once would be not ready for long, and a cloud may remove such nodes.
+    /// Creates one node for each controller, and waits until these nodes are ready or the controllers are running. If
+    /// all nodes were created at once, they would stay NotReady for a long time, and a cloud provider may delete such
+    /// nodes.
     async fn first(&self) -> Result<(), PoolError> {
         let firsts: Vec<u32> = (0..self.spec.nodes)
             .step_by(usize::try_from(self.spec.nodes_per_controller).unwrap_or(usize::MAX))
@@ -271,7 +274,7 @@ impl<'a> Adding<'a> {
         Ok(ready >= u64::from(self.spec.controllers()))
     }
 
-    /// Creates nodes until the deadline.
+    /// Creates nodes, and fails if the deadline passes.
     async fn create(&self, indices: &[u32], seen: &Seen) -> Result<(), PoolError> {
         let present = seen.present.len() as u64;
         let operations = indices.iter().map(|index| {
@@ -334,7 +337,7 @@ impl<'a> Adding<'a> {
             .map_err(|failure| self.failed(LOOKING, failure))
     }
 
-    /// Waits before the next look, longer each time. Fails after the deadline.
+    /// Waits before the next poll, with exponential backoff. Fails if the deadline has passed.
     async fn pause(&self, seen: &Seen) -> Result<(), PoolError> {
         if Instant::now() >= self.deadline {
             return Err(self.not_ready(seen).await);
@@ -374,7 +377,7 @@ impl<'a> Adding<'a> {
         }
     }
 
-    /// True if no node has got ready for [`SILENCE`]; then false for as long.
+    /// True if no node has become ready for [`STALL_TIMEOUT`]. Returns true at most once in each such period.
     fn is_silent(&self, ready: u32) -> bool {
         let (known, since) = &mut *self.silence.lock();
         if ready == *known && since.elapsed() < SILENCE {
@@ -385,7 +388,7 @@ impl<'a> Adding<'a> {
         is_silent
     }
 
-    /// For messages about nodes that do not get ready.
+    /// Describes the controller pods, for messages about nodes that do not become ready.
     async fn what_controllers_say(&self) -> String {
         let scope = Scope::namespace(NAMESPACE).labels(super::names::ours_of(&self.spec.name));
         let pods = match self.session.list("v1", "Pod", &scope).await {
@@ -408,8 +411,8 @@ impl<'a> Adding<'a> {
     }
 }
 
-/// Why a controller's pod does not run; `None` if it does. A pod that is still being created counts, too: this is asked
-/// only when no node has got ready for a while.
+/// Returns the reason why a controller pod is not running, or `None` if it is running. A pod that is still being
+/// created is reported too, because this is only called when no node has become ready for a while.
 fn why_not(pod: &Value) -> Option<String> {
     if let Some(trouble) = trouble(pod) {
         return Some(trouble.to_string());

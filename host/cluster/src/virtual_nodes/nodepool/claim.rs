@@ -20,14 +20,14 @@ use crate::{
     session::Session,
 };
 
-/// Longest wait for the removal of shared objects after a failed claim.
+/// Timeout for deleting the shared objects after a failed claim.
 const RELEASE_WITHIN: Duration = Duration::from_secs(30);
 
-/// Creates only the record of a pool of which nothing exists yet; [`super::add()`] then completes it. Of two runs that
-/// claim the same pool one gets it. That run may delete the pool, however complete it is, and [`super::claimed`] finds
-/// the pool by its record.
+/// Creates only the record of a new pool; [`super::add()`] then completes the pool. If two runs claim the same pool,
+/// only one succeeds. That run may delete the pool even if it is incomplete, and [`super::list_claimed`] finds the pool
+/// by its record.
 ///
-/// Fails with [`PoolError::Taken`] if there is anything of the pool. After an error there is nothing to delete.
+/// Fails with [`PoolError::AlreadyExists`] if any object of the pool exists. After an error there is nothing to delete.
 pub async fn claim(
     cluster: &Cluster,
     spec: &PoolSpec,
@@ -45,8 +45,8 @@ pub async fn claim(
         failed => failed,
     };
     if !matches!(made, Ok(()) | Err(PoolError::Taken { .. })) {
-        // The caller has nothing to delete, so remove what pools share, if no other pool uses it. `stop` must not end
-        // that: it may be why there is no record.
+        // The caller has nothing to delete, so delete the shared objects here unless another pool uses them. Ignore
+        // `stop`, which may be the reason why the record was not created.
         let unstopped = Session::upkeep(cluster.clone(), Stop::new());
         let released = tokio::time::timeout(RELEASE_WITHIN, shared::release(&unstopped)).await;
         if !matches!(released, Ok(Ok(()))) {
@@ -56,7 +56,7 @@ pub async fn claim(
     made
 }
 
-/// Different for all runs that claim pools at the same time.
+/// Returns a token that is unique among runs that claim pools concurrently.
 fn claim_token() -> String {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     let nanoseconds = now.map_or(0, |since| since.as_nanos());
@@ -70,7 +70,7 @@ impl Adding<'_> {
         }
     }
 
-    /// Creates the record, which must not exist.
+    /// Creates the pool's record, which must not exist yet.
     async fn record(&self, run: &RunId) -> Result<(), PoolError> {
         let what = "making the record";
         let token = claim_token();
@@ -83,10 +83,10 @@ impl Adding<'_> {
             .resource("v1", "ConfigMap")
             .await
             .map_err(|failure| self.failed(what, failure))?;
-        // Waits for a request in flight: otherwise a record could stay that no run knows of.
+        // An in-flight request is awaited even after a stop. Otherwise a record could remain that no run knows about.
         let made = patiently(stop, || cluster.create(&resource, NAMESPACE, &record)).await;
         let Err(failure) = made else { return Ok(()) };
-        // A try whose answer was lost may have created the record.
+        // An attempt whose response was lost may have created the record.
         let unstopped = Stop::new();
         let there = patiently(&unstopped, || {
             cluster.get(&resource, NAMESPACE, &self.spec.name)

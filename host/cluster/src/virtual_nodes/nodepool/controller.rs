@@ -1,8 +1,8 @@
-//! What plays a pool's nodes: KWOK in a StatefulSet whose pods share the nodes by a label, an account with the rights
-//! that KWOK needs, and KWOK's stages.
+//! The controllers that simulate a pool's nodes: KWOK in a StatefulSet whose pods divide the nodes by label, a
+//! ServiceAccount with the RBAC permissions that KWOK needs, and KWOK's stages.
 //!
-//! The stages are in the pool's ConfigMap. kperf has them as objects of a CustomResourceDefinition, which all pools,
-//! and any other KWOK in the cluster, would share.
+//! The stages are stored in the pool's ConfigMap. kperf stores them as custom resources, which all pools and any other
+//! KWOK installation in the cluster would share.
 
 use serde_json::{Value, json};
 
@@ -16,12 +16,12 @@ use super::{
 };
 use crate::api::restricted::restrict;
 
-/// Port for health checks and for what kubelets serve.
+/// The port for health checks and the kubelet API.
 const PORT: u16 = 10247;
 const CONFIG_FILE: &str = "kwok-config.yaml";
 const SPEC_FILE: &str = "nodepool.json";
 const STAGES: &str = include_str!("stages.yaml");
-/// KWOK's default parallelism of four is for a few nodes.
+/// KWOK's configuration. Its default parallelism of four only suits a few nodes.
 const CONFIG: &str = "\
 apiVersion: config.kwok.x-k8s.io/v1alpha1
 kind: KwokConfiguration
@@ -52,7 +52,7 @@ fn labels(spec: &PoolSpec) -> Value {
     json!({POOL_LABEL: spec.name, MANAGED_LABEL: "true", OWNER_LABEL: OWNER})
 }
 
-/// The pool's ConfigMap: its spec, and the configuration of its controllers.
+/// Builds the pool's record: a ConfigMap with the pool's spec and the configuration of its controllers.
 pub(super) fn record(spec: &PoolSpec) -> Result<Value, PoolError> {
     let text = serde_json::to_string(spec).map_err(|error| {
         PoolError::Invalid(format!(
@@ -72,7 +72,7 @@ pub(super) fn recorded(config_map: &Value) -> Option<PoolSpec> {
     serde_json::from_str(config_map["data"][SPEC_FILE].as_str()?).ok()
 }
 
-/// All other objects, in the order in which they are needed.
+/// Builds all other controller objects, in dependency order.
 pub(super) fn objects(spec: &PoolSpec) -> Vec<Value> {
     vec![
         json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata(spec)}),
@@ -113,7 +113,8 @@ fn cluster_role_binding(spec: &PoolSpec) -> Value {
     })
 }
 
-/// Keeps the controllers' requests apart from the load: nodes must not be lost because a benchmark fills the server.
+/// Isolates the controllers' requests from the load in APF, so that nodes are not lost when a benchmark saturates the
+/// server.
 fn flow_schema(spec: &PoolSpec) -> Value {
     json!({
         "apiVersion": "flowcontrol.apiserver.k8s.io/v1",
@@ -157,9 +158,9 @@ fn stateful_set(spec: &PoolSpec) -> Value {
             "--disregard-status-with-label-selector=",
             "--node-ip=$(POD_IP)",
             format!("--node-port={PORT}"),
-            // Brackets tell an IPv6 address from the port, and may stand around an IPv4 address, too.
+            // Brackets separate an IPv6 address from the port, and are also accepted around an IPv4 address.
             format!("--server-address=[$(POD_IP)]:{PORT}"),
-            // Addresses for the pods of all nodes; kperf's /24 is enough for one.
+            // The address range for the pods of all nodes. kperf's /24 is only enough for one node.
             "--cidr=10.0.0.1/8",
             "--node-lease-duration-seconds=40",
         ],
@@ -176,7 +177,7 @@ fn stateful_set(spec: &PoolSpec) -> Value {
         "containers": [container],
         "volumes": [{"name": "config", "configMap": {"name": spec.name}}],
     });
-    // KWOK needs no rights on its node: it reads its configuration, and serves an unprivileged port.
+    // KWOK needs no privileges on its node: it reads its configuration and listens on an unprivileged port.
     restrict(&mut pod);
     if !spec.affinity.is_empty() {
         let expressions: Vec<Value> = spec

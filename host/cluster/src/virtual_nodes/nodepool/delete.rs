@@ -1,7 +1,9 @@
-//! Deletes a pool: nodes, then the pods on them, then the controllers, then what no pool uses any more.
+//! Deletes a pool: first the nodes, then their pods, then the controllers, and finally the shared objects that no pool
+//! uses any more.
 //!
-//! Nodes go first, so that replacements of deleted pods find no place. Pods are deleted without grace period, since no
-//! kubelet could end them, and by UID, so that a new pod of the same name on another node is safe.
+//! Nodes are deleted first, so that replacements for deleted pods cannot be scheduled on them. Pods are deleted without
+//! a grace period, because no kubelet could terminate them, and by UID, so that a new pod with the same name on another
+//! node is not affected.
 
 use std::{
     collections::{BTreeMap, HashSet},
@@ -30,22 +32,22 @@ use crate::{
 };
 
 const POLL: Duration = Duration::from_millis(300);
-/// Longest pause between two looks: only whole pods tell on which node they are.
+/// The maximum interval between pod polls. A pod's node is only visible in the full Pod object.
 const SLOWEST_POLL: Duration = Duration::from_secs(3);
-/// Pods deleted at once.
 const AT_ONCE: usize = 50;
 const DELETING_CONTROLLERS: &str = "deleting the controllers";
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Deleted {
-    /// True if there was anything of the pool.
+    /// True if any object of the pool existed.
     pub existed: bool,
     pub nodes: u64,
-    /// Pods that were on the nodes.
+    /// The number of pods that were on the nodes.
     pub pods: u64,
 }
 
-/// Waits until the pool is gone; succeeds if there is none. Fails for a pool that kperf made. Needs a tokio runtime.
+/// Deletes a pool and waits until it is gone. Succeeds if the pool does not exist, and fails for a pool that kperf
+/// created. Requires a tokio runtime.
 pub async fn delete(
     cluster: &Cluster,
     name: &str,
@@ -85,7 +87,8 @@ impl Deleting<'_> {
         let had_cluster_wide = self.delete_cluster_wide().await?;
         let had_controllers = self.delete_controllers().await?;
         let existed = had_record || had_cluster_wide || had_controllers || nodes > 0;
-        // Even if nothing of the pool exists: an earlier deletion may have been cut off before this.
+        // Release the shared objects even if the pool does not exist: an earlier deletion may have been interrupted
+        // before this step.
         shared::release(&self.session).await?;
         Ok(Deleted {
             existed,
@@ -109,7 +112,7 @@ impl Deleting<'_> {
             .collect())
     }
 
-    /// Deletes the nodes, and adds their names to `names`. Fails if kperf made any of them.
+    /// Deletes the nodes, and adds their names to `names`. Fails if kperf created any of them.
     async fn delete_nodes(&self, names: &mut HashSet<String>) -> Result<u64, PoolError> {
         let what = "deleting nodes";
         let resource = self.resource("v1", "Node").await?;
@@ -144,8 +147,8 @@ impl Deleting<'_> {
         }
     }
 
-    /// Removes names of nodes that are not the pool's. The record of a pool that was refused, or is long gone, may name
-    /// a real node, whose pods must stay.
+    /// Removes the names of nodes that do not belong to the pool. The record of a rejected or long-deleted pool may
+    /// name a real node, whose pods must not be deleted.
     async fn without_strangers(&self, names: &mut HashSet<String>) -> Result<(), PoolError> {
         let resource = self.resource("v1", "Node").await?;
         self.session
@@ -158,12 +161,12 @@ impl Deleting<'_> {
             .map_err(|failure| self.failed("looking at nodes", failure))
     }
 
-    /// Deletes the pods that are bound to these nodes. Looks again until there are none, as the scheduler may have been
-    /// about to bind one.
+    /// Deletes the pods that are bound to these nodes. Polls until none remain, because the scheduler may have been
+    /// about to bind another pod.
     async fn delete_pods(&self, mut names: HashSet<String>) -> Result<u64, PoolError> {
         let what = "deleting pods";
         let resource = self.resource("v1", "Pod").await?;
-        // By UID, since a pod that waits for a finalizer is seen more than once.
+        // Count by UID, because a pod that waits for a finalizer is listed more than once.
         let mut removed = HashSet::new();
         let mut poll = POLL;
         loop {
@@ -229,7 +232,7 @@ impl Deleting<'_> {
         done: Result<Result<(), ApiFailure>, tokio::task::JoinError>,
     ) -> Result<(), PoolError> {
         match done {
-            // The pod went by itself, or another one has its name now.
+            // NotFound and Conflict are ignored: the pod is already gone, or another pod now has its name.
             Ok(Err(failure)) if !matches!(failure.code, Code::NotFound | Code::Conflict) => {
                 Err(self.failed("deleting pods", failure))
             }
@@ -237,7 +240,7 @@ impl Deleting<'_> {
         }
     }
 
-    /// Deletes the objects of the pool that have no namespace. Returns whether there were any.
+    /// Deletes the pool's cluster-scoped objects. Returns whether any existed.
     async fn delete_cluster_wide(&self) -> Result<bool, PoolError> {
         let what = DELETING_CONTROLLERS;
         let mut existed = false;
@@ -273,7 +276,7 @@ impl Deleting<'_> {
         Ok(existed)
     }
 
-    /// Deletes the pool's objects in the namespace of all pools, the record last. Returns whether there were any.
+    /// Deletes the pool's objects in the shared namespace, with the record last. Returns whether any existed.
     async fn delete_controllers(&self) -> Result<bool, PoolError> {
         let what = DELETING_CONTROLLERS;
         let here = Scope::namespace(NAMESPACE).labels(ours_of(self.name));
@@ -303,7 +306,7 @@ impl Deleting<'_> {
         Ok(existed)
     }
 
-    /// A deletion that takes too long for an answer goes on; the next look shows its result.
+    /// A timeout is not an error: the server continues the deletion, and the next poll shows the result.
     async fn delete_collection(
         &self,
         resource: &Resource,

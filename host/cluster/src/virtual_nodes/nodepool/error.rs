@@ -1,4 +1,4 @@
-//! Why a pool could not be made, found or removed.
+//! Errors from creating, listing or deleting a pool.
 
 use std::time::Duration;
 
@@ -6,34 +6,34 @@ use crate::api::{ApiFailure, Code};
 
 #[derive(Debug, thiserror::Error)]
 pub enum PoolError {
-    /// The request makes no sense; nothing was sent.
+    /// The arguments are invalid; no request was sent.
     #[error("{0}")]
     Invalid(String),
-    /// A pool of the same name has another shape.
+    /// A pool with the same name has a different spec.
     #[error(
         "nodepool {name} already exists, with {difference}; give it the same shape, or delete it first (`vc nodepool delete {}`)",
         kperf_text::word(name)
     )]
     Exists {
         name: String,
-        /// `nodes=10 (not 20), cpu=8 (not 4)`.
+        /// For example `nodes=10 (not 20), cpu=8 (not 4)`.
         difference: String,
     },
-    /// There is something of a pool of this name, which may be in use.
+    /// Objects of a pool with this name exist, and may be in use.
     #[error(
         "there is a node pool {name} already; it may be in use. If it was left by an earlier run, `kperf-host vc nodepool delete {}` removes it",
         kperf_text::word(name)
     )]
     Taken { name: String },
-    /// An object that kperf-host did not make has the pool's name.
+    /// An object that kperf-host did not create has the pool's name.
     #[error("nodepool {name}: {what} is there already and was not made by kperf-host; {advice}")]
     Foreign {
         name: String,
-        /// `node example-0`.
+        /// For example `node example-0`.
         what: String,
         advice: &'static str,
     },
-    /// Not all nodes got ready in time. What was created stays.
+    /// Not all nodes became ready in time. Created objects remain.
     #[error(
         "nodepool {name}: {ready} of {total} nodes are ready after {} s; {why}. It stays as it is: the same command again goes on, `vc nodepool delete {}` removes it",
         within.as_secs_f64(),
@@ -52,11 +52,11 @@ pub enum PoolError {
     )]
     Left {
         name: String,
-        /// `12 nodes`.
+        /// For example `12 nodes`.
         left: String,
         within: Duration,
     },
-    /// What was created stays.
+    /// Created objects remain.
     #[error(
         "nodepool {name}: interrupted; the same command again goes on, `vc nodepool delete {}` removes it",
         kperf_text::word(name)
@@ -82,12 +82,12 @@ impl PoolError {
         |source| Self::Api { what, source }
     }
 
-    /// True if the caller asked for something impossible, so that nothing was sent.
+    /// True if the arguments were invalid, so that no request was sent.
     pub fn is_usage(&self) -> bool {
         matches!(self, Self::Invalid(_))
     }
 
-    /// True if the caller's `stop` ended the work.
+    /// True if the caller's `stop` interrupted the operation.
     pub fn is_interrupted(&self) -> bool {
         match self {
             Self::Interrupted { .. } => true,

@@ -1,4 +1,4 @@
-//! What pools there are, and how many of their nodes are ready.
+//! Lists the pools and the number of ready nodes in each.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashSet},
@@ -29,9 +29,9 @@ use crate::{
 #[serde(rename_all = "kebab-case")]
 pub enum PoolStatus {
     Ready,
-    /// Nodes are missing, or not ready.
+    /// Some nodes are missing or not ready.
     NotReady,
-    /// There are nodes, and no record: kperf made the pool, or its deletion was interrupted.
+    /// The pool has nodes but no record: kperf created it, or its deletion was interrupted.
     NotManaged,
 }
 
@@ -49,16 +49,16 @@ impl PoolStatus {
 #[serde(rename_all = "camelCase")]
 pub struct Pool {
     pub name: String,
-    /// Nodes that the pool is to have.
+    /// The desired number of nodes.
     pub nodes: u32,
-    /// Nodes that exist.
+    /// The number of nodes that exist.
     pub present: u32,
     pub ready: u32,
-    /// Of each node.
+    /// CPUs per node.
     pub cpu: u32,
-    /// Of each node.
+    /// Memory per node.
     pub memory_gib: u32,
-    /// Of each node.
+    /// Pod capacity per node.
     pub max_pods: u32,
     pub node_labels: BTreeMap<String, String>,
     pub controllers_ready: u32,
@@ -66,7 +66,7 @@ pub struct Pool {
     pub status: PoolStatus,
 }
 
-/// Sums over a pool's nodes.
+/// Aggregated values of a pool's nodes.
 #[derive(Default)]
 struct Counted {
     names: HashSet<String>,
@@ -76,7 +76,7 @@ struct Counted {
     max_pods: u32,
 }
 
-/// In the order of their names, kperf's too.
+/// Lists all pools, including kperf's, sorted by name.
 pub async fn list(cluster: &Cluster, stop: &Stop) -> Result<Vec<Pool>, PoolError> {
     let session = Session::upkeep(cluster.clone(), stop.clone());
     let mut specs: BTreeMap<String, PoolSpec> = BTreeMap::new();
@@ -124,8 +124,8 @@ pub struct Claimed {
     pub age: Option<Duration>,
 }
 
-/// Pools that exist and were claimed by a run: by `run`, or by any. Runs that were killed have left them, others still
-/// use them.
+/// Lists the existing pools that were claimed by `run`, or by any run if it is `None`. Such a pool is either still in
+/// use or left over from a killed run.
 pub async fn claimed(
     cluster: &Cluster,
     run: Option<&RunId>,
@@ -141,7 +141,7 @@ pub async fn claimed(
     session
         .for_each_metadata(&resource, &scope, |metadata| {
             let label = |key: &str| metadata["labels"][key].as_str();
-            // A label that holds no id is ignored, as for namespaces.
+            // A label that is not a valid run ID is ignored, as for namespaces.
             let run = label(CLAIM_RUN_LABEL).and_then(|text| text.parse().ok());
             if let (Some(run), Some(pool)) = (run, label(POOL_LABEL)) {
                 found.push(Claimed {
@@ -217,7 +217,7 @@ fn number(value: &Value) -> u32 {
         .unwrap_or_default()
 }
 
-/// A quantity in units of `unit`, rounded down.
+/// Converts a quantity to a multiple of `unit`, rounded down.
 fn whole(quantity: &Value, unit: i64) -> u32 {
     let amount = quantity::whole(quantity).unwrap_or_default() / unit;
     u32::try_from(amount).unwrap_or_default()

@@ -1,76 +1,77 @@
-//! Names, labels and defaults that others rely on: kperf's, unless they would clash.
+//! Names, labels and defaults that other tools rely on. They are the same as kperf's, unless they would conflict.
 
 use serde_json::Value;
 
 use crate::api::ApiFailure;
 
-/// Namespace of the controllers of all pools.
+/// The namespace of the controllers of all pools.
 pub const NAMESPACE: &str = "virtualnodes-kperf-io";
-/// On every virtual node, with the value [`TYPE`].
+/// A label on every virtual node, with the value [`TYPE_VALUE`].
 pub const TYPE_LABEL: &str = "type";
 pub const TYPE: &str = "kperf-virtualnodes";
-/// On everything of a pool, with the pool's name.
+/// A label on every object of a pool. Its value is the pool's name.
 pub const POOL_LABEL: &str = "alpha.kperf.io/nodepool";
-/// Keeps real pods off virtual nodes; effect `NoSchedule`.
+/// A `NoSchedule` taint that keeps real pods off virtual nodes.
 pub const TAINT_KEY: &str = "kperf.io/nodepool";
 pub const TAINT_VALUE: &str = "fake";
-/// On a node: the pod of the controller that plays it. kperf's nodes do not have this label.
+/// A node label that names the controller pod that simulates the node. kperf's nodes do not have this label.
 pub const CONTROLLER_LABEL: &str = "kperf-host.io/nodepool-controller";
-/// On a pool's record: a token by which one of two runs that claim the same pool knows that the other one got it.
+/// An annotation on a pool's record: a token that shows which of two runs won the claim to the pool.
 pub(super) const CLAIM_ANNOTATION: &str = "kperf-host.io/nodepool-claim";
-/// On a pool's record: the run that claimed it. Not the label of what a run creates, as a clean-up deletes such objects
-/// one by one: a pool goes as a whole, in an order of its own, with its record last.
+/// A label on a pool's record that names the run that claimed the pool. It differs from the label on objects that a run
+/// creates, because cleanup deletes those one by one, whereas a pool is deleted as a whole, in a specific order, with
+/// its record last.
 pub(super) const CLAIM_RUN_LABEL: &str = "kperf-host.io/nodepool-run";
-/// On everything in the namespace, as kperf's releases have it.
+/// A label on every object in the namespace, as in kperf's releases.
 pub(super) const MANAGED_LABEL: &str = "virtualnodes.kperf.io/managed";
-/// Tells objects of kperf-host from those that others made under the same name.
+/// Distinguishes kperf-host's objects from objects with the same name that other tools created.
 pub(super) const OWNER_LABEL: &str = "app.kubernetes.io/managed-by";
 pub(super) const OWNER: &str = "kperf-host";
-/// Priority level for the requests of all pools' controllers, kperf's too.
+/// The APF priority level for the controllers of all pools, including kperf's.
 pub(super) const PRIORITY_LEVEL: &str = "custom-system";
 
-/// Default image of the controllers: the version that kperf pins.
+/// The default controller image: the version that kperf pins.
 pub const KWOK_IMAGE: &str = "registry.k8s.io/kwok/kwok:v0.7.0";
-/// Default number of nodes for a controller, which could renew the leases of many more.
+/// The default number of nodes per controller. A controller could renew the leases of many more.
 pub const NODES_PER_CONTROLLER: u32 = 1000;
-/// Keeps a slip of the finger from making a million nodes.
+/// Prevents a typo from creating a million nodes.
 pub(super) const MAX_NODES: u32 = 100_000;
 
-/// Selects everything of a pool that kperf-host made.
+/// Returns the label selector for all objects of a pool that kperf-host created.
 pub(super) fn ours_of(pool: &str) -> String {
     format!("{POOL_LABEL}={pool},{OWNER_LABEL}={OWNER}")
 }
 
-/// Selects the nodes of a pool that kperf-host made.
+/// Returns the label selector for the nodes of a pool that kperf-host created.
 pub fn nodes_of(pool: &str) -> String {
     format!("{POOL_LABEL}={pool},{CONTROLLER_LABEL}")
 }
 
-/// Name of a pool's objects that are in no namespace. kperf uses the pool's bare name, which may be that of a system
-/// role.
+/// Returns the name of a pool's cluster-scoped objects. kperf uses the pool's name without a prefix, which may collide
+/// with a system role.
 pub(super) fn cluster_wide(pool: &str) -> String {
     format!("kperf-nodepool-{pool}")
 }
 
-/// Kinds of which a pool has one object without namespace, named [`cluster_wide`].
+/// The cluster-scoped kinds of which a pool has one object each, named by [`cluster_object_name`].
 pub(super) const CLUSTER_WIDE: [(&str, &str); 3] = [
     ("flowcontrol.apiserver.k8s.io/v1", "FlowSchema"),
     ("rbac.authorization.k8s.io/v1", "ClusterRoleBinding"),
     ("rbac.authorization.k8s.io/v1", "ClusterRole"),
 ];
 
-/// True if kperf-host made the object.
+/// True if kperf-host created the object.
 pub(super) fn is_ours(object: &Value) -> bool {
     object["metadata"]["labels"][OWNER_LABEL] == OWNER
 }
 
-/// True if kperf-host made the object for this pool.
+/// True if kperf-host created the object for this pool.
 pub(super) fn is_of(pool: &str, metadata: &Value) -> bool {
     let labels = &metadata["labels"];
     labels[OWNER_LABEL] == OWNER && labels[POOL_LABEL] == pool
 }
 
-/// True if kperf-host made the node for this pool.
+/// True if kperf-host created the node for this pool.
 pub(super) fn is_node_of(pool: &str, metadata: &Value) -> bool {
     let labels = &metadata["labels"];
     labels[POOL_LABEL] == pool && labels[CONTROLLER_LABEL].is_string()

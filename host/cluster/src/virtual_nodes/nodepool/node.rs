@@ -1,4 +1,4 @@
-//! A virtual node as an object.
+//! Builds the manifest of a virtual node.
 
 use serde_json::{Value, json};
 
@@ -7,7 +7,7 @@ use super::{
     spec::PoolSpec,
 };
 
-/// The i-th node: like kperf's, with a label for the controller that plays it.
+/// Builds the node at `index`. It matches kperf's nodes, plus a label for the controller that simulates it.
 pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
     let name = spec.node(index);
     let mut labels = json!({
@@ -19,14 +19,14 @@ pub(super) fn node(spec: &PoolSpec, index: u32) -> Value {
         "kubernetes.io/role": "agent",
         "node-role.kubernetes.io/agent": "",
         "node.kubernetes.io/exclude-from-external-load-balancers": "true",
-        // Otherwise the state of virtual nodes would change the rate of evictions from failed real nodes.
+        // Without this label, the state of virtual nodes would affect the eviction rate for failed real nodes.
         "node.kubernetes.io/exclude-disruption": "true",
         "kubernetes.azure.com/managed": "false",
     });
     for (key, value) in &spec.node_labels {
         labels[key.as_str()] = json!(value);
     }
-    // Set last, so that no label of the user's replaces these, by which nodes are found.
+    // Set these labels last, so that user labels cannot override them: nodes are looked up by them.
     labels[TYPE_LABEL] = json!(TYPE);
     labels[POOL_LABEL] = json!(spec.name);
     labels[CONTROLLER_LABEL] = json!(spec.controller_of(index));

@@ -1,5 +1,6 @@
-//! What all pools share and no pool owns: the namespace and the priority level. The first pool creates them, the last
-//! one deletes them. If they were there before, kperf's for example, they are neither changed nor deleted.
+//! The objects that all pools share and no pool owns: the namespace and the APF priority level. The first pool creates
+//! them and the last pool deletes them. If they already existed, for example from kperf, they are neither changed nor
+//! deleted.
 
 use serde_json::{Value, json};
 
@@ -40,7 +41,7 @@ fn priority_level() -> Value {
     })
 }
 
-/// Creates what is missing.
+/// Creates the shared objects that are missing.
 pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
     for object in [namespace(), priority_level()] {
         let (kind, name) = (
@@ -50,7 +51,7 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
         let what = || PoolError::api(format!("{kind} {name}"));
         let api_version = text_of(&object["apiVersion"]);
         let there = match session.find(&api_version, &kind, "", &name).await {
-            // API servers without Priority and Fairness work as well.
+            // API servers without Priority and Fairness are supported too.
             Err(failure) if is_unserved(&failure) => {
                 tracing::debug!(%failure, "no priority level for the controllers");
                 continue;
@@ -60,7 +61,7 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
         if let Some(there) = &there {
             check_no_run_owns(there).map_err(what())?;
         }
-        // One that is there is applied anew: an earlier version of kperf-host may have made it.
+        // Re-apply an existing object that kperf-host owns, because an earlier version may have created it.
         if there.as_ref().is_none_or(is_ours) {
             session.apply(&object.to_string()).await.map_err(what())?;
         }
@@ -68,13 +69,13 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
     Ok(())
 }
 
-/// True while the namespace is being deleted, so that nothing can be created in it.
+/// True while the namespace is terminating, so that nothing can be created in it.
 pub(super) async fn is_terminating(session: &Session) -> Result<bool, ApiFailure> {
     let namespace = session.find("v1", "Namespace", "", NAMESPACE).await?;
     Ok(namespace.is_some_and(|namespace| !namespace["metadata"]["deletionTimestamp"].is_null()))
 }
 
-/// Deletes what kperf-host made and no pool uses any more.
+/// Deletes the shared objects that kperf-host created and that no pool uses any more.
 pub(super) async fn release(session: &Session) -> Result<(), PoolError> {
     let released = async {
         if is_namespace_unused(session).await? {
@@ -109,7 +110,7 @@ async fn remove(
     }
 }
 
-/// True if kperf-host made the namespace, and it holds only what every namespace has.
+/// True if kperf-host created the namespace, and it contains only the default objects.
 async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
     match session.find("v1", "Namespace", "", NAMESPACE).await? {
         Some(there) if is_ours(&there) && there["metadata"]["deletionTimestamp"].is_null() => {}
@@ -121,7 +122,7 @@ async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
         ("apps/v1", "Deployment", ""),
         ("batch/v1", "Job", ""),
         ("v1", "ConfigMap", "kube-root-ca.crt"),
-        // helm keeps kperf's pools in Secrets.
+        // Helm stores kperf's pools in Secrets.
         ("v1", "Secret", ""),
         ("v1", "ServiceAccount", "default"),
     ] {
@@ -139,7 +140,7 @@ async fn is_namespace_unused(session: &Session) -> Result<bool, ApiFailure> {
     Ok(true)
 }
 
-/// True if kperf-host made the level, and no schema leads to it.
+/// True if kperf-host created the priority level, and no FlowSchema refers to it.
 async fn is_level_unused(session: &Session) -> Result<bool, ApiFailure> {
     let level = session.find(FLOW_CONTROL, LEVEL, "", PRIORITY_LEVEL);
     if !level.await?.as_ref().is_some_and(is_ours) {

@@ -1,4 +1,4 @@
-//! What a pool is to be like.
+//! The specification of a node pool.
 
 use std::collections::BTreeMap;
 
@@ -13,32 +13,32 @@ use super::{
 };
 use crate::api::{is_label_value, is_namespace};
 
-/// Longest name of a pool: with what StatefulSets append it must still be the value of a label.
+/// Maximum length of a pool's name. With the suffix that a StatefulSet appends, it must still be a valid label value.
 const MAX_NAME: usize = 50;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct PoolSpec {
-    /// Nodes are called `<name>-<i>`.
+    /// Nodes are named `<name>-<i>`.
     pub name: String,
     pub nodes: u32,
-    /// Of each node.
+    /// CPUs per node.
     pub cpu: u32,
-    /// Of each node.
+    /// Memory per node.
     pub memory_gib: u32,
-    /// Of each node.
+    /// Pod capacity per node.
     pub max_pods: u32,
     pub node_labels: BTreeMap<String, String>,
-    /// `spec.providerID` of every node; empty = none.
+    /// The `spec.providerID` of every node. Not set if empty.
     pub shared_provider_id: String,
-    /// Nodes on which controllers may run: each label with its possible values.
+    /// Node affinity for the controllers: label keys with their allowed values.
     pub affinity: BTreeMap<String, Vec<String>>,
     pub kwok_image: String,
     pub nodes_per_controller: u32,
 }
 
 impl PoolSpec {
-    /// With kperf's defaults.
+    /// Creates a spec with kperf's defaults.
     pub fn new(name: impl Into<String>) -> Self {
         Self {
             name: name.into(),
@@ -62,13 +62,13 @@ impl PoolSpec {
         self.nodes.div_ceil(self.nodes_per_controller.max(1))
     }
 
-    /// Pod of the controller that plays the i-th node, in [`super::NAMESPACE`]. A node keeps its controller however
-    /// many nodes there are.
+    /// Returns the name of the controller pod, in [`super::NAMESPACE`], that simulates the node at `index`. The
+    /// assignment does not depend on the total number of nodes.
     pub fn controller_of(&self, index: u32) -> String {
         format!("{}-{}", self.name, index / self.nodes_per_controller.max(1))
     }
 
-    /// Messages are kperf's where it has some.
+    /// Validates the spec. Uses kperf's messages where kperf has an equivalent check.
     pub fn validate(&self) -> Result<(), PoolError> {
         let invalid = |text: String| Err(PoolError::Invalid(text));
         check_name(&self.name)?;
@@ -114,7 +114,8 @@ impl PoolSpec {
         Ok(())
     }
 
-    /// What differs from `other`, as `nodes=10 (not 20)`. Image and place of the controllers do not count.
+    /// Describes the differences from `other`, such as `nodes=10 (not 20)`. The image and affinity of the controllers
+    /// are ignored.
     pub(super) fn difference(&self, other: &Self) -> Option<String> {
         let labels = |labels: &BTreeMap<String, String>| {
             let pairs: Vec<String> = labels.iter().map(|(k, v)| format!("{k}={v}")).collect();

@@ -50,7 +50,7 @@ fn an_event_is_measured_from_its_write_whichever_comes_first() {
     let mut deliveries = Deliveries::default();
     let start = Instant::now();
     let after = |ms| start + Duration::from_millis(ms);
-    // Of these four only the first is about a change after the watch began, and by this load.
+    // Of these four events, only the first is a change that this load made after the watch started.
     log.heard([5].into_iter(), after(30), after(0));
     log.heard([5].into_iter(), after(40), after(20));
     log.heard([4, 6].into_iter(), after(40), after(0));

@@ -1,7 +1,8 @@
 //! Evaluates the time that requests waited for an HTTP/2 stream.
 //!
-//! A stalled or overloaded server also fills the streams, and must not be excused by that. The load generator is the
-//! bottleneck only if held watches occupy the streams, or if an open loop queues for them while the server keeps its speed.
+//! A stalled or overloaded server also exhausts the streams, and the load generator must not be blamed for that. The
+//! load generator is the bottleneck only if held watches occupy the streams, or if an open loop queues for streams
+//! while the server's service time stays flat.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use crate::{
     result::{PhaseResult, counter},
 };
 
-/// A wait of more than this multiple of the longest service time is not explained by a slow server.
+/// A slow server cannot explain a wait longer than this multiple of the maximum service time.
 const MAX_WAIT_PER_SERVICE_TIME: u32 = 2;
 
 /// Requests queue in an overloaded server, so its median service time exceeds this multiple of the minimum.

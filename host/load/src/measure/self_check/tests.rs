@@ -119,7 +119,7 @@ fn only_many_requests_that_wait_hide_how_late_answers_are_read() {
     };
     assert_eq!(level(1, 0), Level::Certified);
     assert_eq!(level(500, 0), Level::Invalid);
-    // One dropped request in a thousand is enough for a finding of its own.
+    // One dropped request in a thousand triggers a separate finding.
     assert_eq!(level(0, 1), Level::Suspect);
 }
 

@@ -93,7 +93,7 @@ fn a_text_is_read_no_further_than_needed() {
     let start = LIST.find("items").unwrap() - 1;
     for pointers in [
         &["/metadata/continue", "/metadata/resourceVersion"][..],
-        // This member does not exist, which is certain at the end of its parent object.
+        // This member is missing, which is known at the end of its parent object.
         &["/metadata/remainingItemCount"],
         &["/kind", "/metadata"],
     ] {

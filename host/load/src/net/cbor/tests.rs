@@ -16,6 +16,6 @@ fn values_are_found_behind_tags_and_other_members() {
     for end in 0..value.len() {
         assert_eq!(value_len(&value[..end]), None);
     }
-    // A length that is longer than any body.
+    // A declared length that exceeds any body.
     assert_eq!(value_len(b"\x5b\xff\xff\xff\xff\xff\xff\xff\xff"), None);
 }

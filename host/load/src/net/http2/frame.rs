@@ -6,9 +6,9 @@ use std::fmt;
 pub(super) const HEADER_BYTES: usize = 9;
 /// Connection preface: the first bytes that a client sends.
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
-/// Largest payload of a frame unless SETTINGS allow more.
+/// Maximum frame payload unless SETTINGS allows more.
 pub(super) const DEFAULT_MAX_FRAME_BYTES: usize = 16_384;
-/// Initial size of flow-control windows, and the largest that they may become.
+/// Initial and maximum size of flow-control windows.
 pub(super) const DEFAULT_WINDOW_BYTES: i64 = 65_535;
 pub(super) const MAX_WINDOW_BYTES: i64 = (1 << 31) - 1;
 
@@ -125,7 +125,7 @@ pub(super) fn put(out: &mut Vec<u8>, kind: u8, flags: u8, stream: u32, payload: 
     out.extend_from_slice(payload);
 }
 
-/// A big-endian number at the start of a payload.
+/// Reads a big-endian `u32` from the start of a payload.
 pub(super) fn read_u32(payload: &[u8]) -> Option<u32> {
     payload
         .first_chunk()

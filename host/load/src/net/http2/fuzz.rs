@@ -40,7 +40,8 @@ impl Receiver for Witness {
     }
 }
 
-/// The result must be the same whether the bytes arrive at once or in pieces. The first byte sets the size of the pieces.
+/// Checks that the result is the same whether the bytes arrive at once or in chunks. The first byte sets the chunk
+/// size.
 pub fn receive(bytes: &[u8]) {
     if let Some((&size, bytes)) = bytes.split_first() {
         let at_once = answers(bytes, bytes.len().max(1));

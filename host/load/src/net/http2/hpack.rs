@@ -1,8 +1,8 @@
 //! Encodes and decodes header blocks (HPACK, RFC 7541) without the dynamic table.
 //!
-//! Requests use only literals and the static table, so everything but the path is encoded once per template. This client's
-//! SETTINGS forbid the server a dynamic table, so responses need no state either: status and length are read from each, and
-//! other headers are decoded only on demand.
+//! Requests use only literals and the static table, so everything except the path is encoded once per template. The
+//! client's SETTINGS disable the server's dynamic table, so decoding is stateless too: status and length are read from
+//! every response, and other headers are decoded only on demand.
 
 use std::borrow::Cow;
 
@@ -42,13 +42,13 @@ const STATUS_LAST: u32 = 14;
 const CONTENT_ENCODING: u32 = 26;
 const CONTENT_LENGTH: u32 = 28;
 const CONTENT_TYPE: u32 = 31;
-/// Header names in Huffman code, to compare with encoded names.
+/// Huffman-encoded header names, for comparison without decoding.
 const CODED_CONTENT_ENCODING: &[u8] = &[
     0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc5, 0xa8, 0x87, 0x90, 0xd5, 0x4d,
 ];
 const CODED_CONTENT_LENGTH: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xd4, 0x16, 0xa9, 0x93, 0x3f];
 const CODED_CONTENT_TYPE: &[u8] = &[0x21, 0xea, 0x49, 0x6a, 0x4a, 0xc9, 0xf5, 0x59, 0x7f];
-/// The usual values of `content-type` in Huffman code, so that they need not be decoded for every response.
+/// The common `content-type` values, Huffman-encoded, so that they need not be decoded for every response.
 const CODED_JSON: &[u8] = &[
     0x1d, 0x75, 0xd0, 0x62, 0x0d, 0x26, 0x3d, 0x4c, 0x74, 0x41, 0xea,
 ];
@@ -61,7 +61,7 @@ const CODED_PROTOBUF: &[u8] = &[
 /// server's SETTINGS (RFC 7541, section 4.2).
 pub(super) const NO_DYNAMIC_TABLE: u8 = 0x20;
 
-/// The headers that all requests of a template have in common, encoded.
+/// The pre-encoded headers that all requests of a template share.
 #[derive(Debug)]
 pub(crate) struct Head {
     before_path: Box<[u8]>,
@@ -105,7 +105,7 @@ impl Head {
         }
     }
 
-    /// A copy with the additional headers of one request.
+    /// Returns a copy with the additional headers of one request.
     pub(crate) fn with(&self, headers: &[(HeaderName, HeaderValue)]) -> Self {
         let mut after_path = self.after_path.to_vec();
         for (name, value) in headers {
@@ -342,7 +342,7 @@ struct Fields<'a> {
 }
 
 impl<'a> Fields<'a> {
-    /// Skips changes of the dynamic table's size at the start of the block. Only size zero is allowed.
+    /// Skips dynamic table size updates at the start of the block. Only size zero is allowed.
     fn new(block: &'a [u8]) -> Result<Self, Malformed> {
         let mut fields = Self { rest: block };
         while let Some(first) = fields.rest.first() {

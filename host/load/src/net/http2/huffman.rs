@@ -1,6 +1,6 @@
-//! Decodes the Huffman code of RFC 7541, appendix B. There is no encoder, as requests are sent in plain text.
+//! Decodes the Huffman code of RFC 7541, appendix B. There is no encoder, because requests use plain literals.
 //!
-//! The code is canonical: the lengths of the codes define it.
+//! The code is canonical, so the code lengths define it.
 
 const SYMBOLS: usize = 257;
 /// Codes have 5 to 30 bits.
@@ -66,7 +66,7 @@ const fn code() -> Code {
     code
 }
 
-/// None if the encoding is invalid.
+/// Returns `None` if the encoding is invalid.
 pub(super) fn decode(coded: &[u8]) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(coded.len() * 8 / 5);
     each(coded, |byte| {
@@ -76,7 +76,7 @@ pub(super) fn decode(coded: &[u8]) -> Option<Vec<u8>> {
     Some(out)
 }
 
-/// Calls `take` with each decoded byte. None if the encoding is invalid, or if `take` returns none.
+/// Calls `emit` with each decoded byte. Returns `None` if the encoding is invalid, or if `emit` returns `None`.
 pub(super) fn each(coded: &[u8], mut take: impl FnMut(u8) -> Option<()>) -> Option<()> {
     // The bits of the current code read so far, and how many there are.
     let (mut bits, mut length) = (0_u32, 0_usize);

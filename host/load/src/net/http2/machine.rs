@@ -1,8 +1,8 @@
-//! The client side of one HTTP/2 connection (RFC 9113), without I/O and without a clock. Bytes from the server go in, bytes for
-//! the server are collected in a buffer, and each stream passes its response to a [`Receiver`].
+//! The client-side state machine of one HTTP/2 connection (RFC 9113), without I/O or a clock. Bytes from the server go
+//! in, bytes for the server collect in a buffer, and each stream passes its response to a [`ResponseHandler`].
 //!
-//! Requests cause no allocations, because the table of streams is reused. Bodies are passed on by reference and not kept. If
-//! the server violates a rule of a stream, only that stream ends; if it violates a rule of the connection, the connection ends.
+//! Requests cause no allocations, because the stream table is reused. Bodies are passed by reference and not stored. A
+//! stream error ends only that stream; a connection error ends the connection.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -19,31 +19,32 @@ use super::{
     hpack::{self, Head, NO_DYNAMIC_TABLE, Response},
 };
 
-/// Size of the windows for data from the server, for streams and the connection: the largest possible. Bodies are counted and
-/// not kept, so the server never has to wait for this client.
+/// The receive window of each stream and of the connection: the maximum that HTTP/2 allows. Bodies are counted and
+/// discarded, so the server never has to wait for this client.
 const WINDOW_BYTES: i64 = MAX_WINDOW_BYTES;
 /// A window is refilled when half of it is used, so there is one WINDOW_UPDATE per GiB.
 const REFILL_BYTES: i64 = WINDOW_BYTES / 2;
-/// Largest size of the headers of one response, over all frames.
+/// Maximum size of one response's header block, across all frames.
 const MAX_BLOCK_BYTES: usize = 256 << 10;
-/// Most frames for the headers of one response.
+/// Maximum number of frames in one response's header block.
 const MAX_BLOCK_FRAMES: u32 = 64;
-/// While the output buffer holds this much, no more request bodies are added, so that the headers of new requests do not wait
-/// behind them.
+/// While the output buffer holds this many bytes, no more request bodies are added, so that the headers of new requests
+/// do not queue behind them.
 const ENOUGH_OUTPUT_BYTES: usize = 256 << 10;
-/// The output buffer may be no larger than this when a PING or SETTINGS is answered: otherwise a server that sends them and
-/// never reads the answers would fill the memory.
+/// Maximum size of the output buffer when a PING or SETTINGS is acknowledged. Without this limit, a server that floods
+/// these frames and never reads the acknowledgements would exhaust memory.
 const MAX_OUTPUT_BYTES: usize = 16 << 20;
-/// The last stream number that is used. The connection is replaced well before the numbers run out.
+/// The highest stream ID in use. The connection is replaced well before the IDs run out.
 const LAST_STREAM: u32 = (1 << 31) - 1_000_001;
 /// Payload of this client's PINGs.
 const PING: [u8; 8] = *b"kperf-h2";
 
-/// Receives the response of one stream. `end` is called exactly once, unless the stream is cancelled.
+/// Handles the response of one stream. `end` is called exactly once, unless the stream is cancelled.
 pub(crate) trait Receiver {
-    /// Called with the response headers, but not with those of informational responses.
+    /// Called with the final response headers, but not for informational responses.
     fn head(&mut self, response: &Response<'_>);
-    /// Called with each piece of the body. If it returns `Done`, the stream is cancelled, and `end` follows at once.
+    /// Called with each chunk of the body. If it returns `Done`, the stream is cancelled and `end` is called
+    /// immediately.
     fn data(&mut self, piece: &[u8]) -> Step;
     fn end(self, end: StreamEnd);
 }
@@ -57,13 +58,13 @@ pub(crate) enum Step {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum StreamEnd {
-    /// The response came to its end.
+    /// The response was received completely.
     Complete,
-    /// The receiver returned [`Step::Done`].
+    /// The handler returned [`Step::Done`].
     Enough,
     /// The server reset the stream.
     Reset(ErrorCode),
-    /// The server's GOAWAY says that it did not process the request.
+    /// According to its GOAWAY, the server did not process the request.
     Unprocessed,
     /// The response violated the protocol.
     Malformed(Violation),
@@ -91,7 +92,7 @@ fn violation<T>(code: ErrorCode, message: &'static str) -> Result<T, Violation> 
 pub(crate) struct GoAway {
     pub(crate) last_stream: u32,
     pub(crate) code: ErrorCode,
-    /// The debug text of the GOAWAY, no longer than a frame.
+    /// The debug data of the GOAWAY, at most one frame long.
     pub(crate) debug: String,
 }
 
@@ -99,23 +100,23 @@ pub(crate) struct GoAway {
 struct Stream<R> {
     receiver: R,
     has_head: bool,
-    /// `content-length`; none for a response to HEAD and a 304, which have no body.
+    /// `content-length`; `None` for a response to HEAD and for a 304, which have no body.
     announced: Option<u64>,
     has_body: bool,
     received: u64,
     /// Bytes that the server may still send on this stream.
     window: i64,
-    /// True if the window is refilled only by [`Machine::grant`].
+    /// True if the window is refilled only by [`StateMachine::grant`].
     is_slow: bool,
     /// Bytes that may still be sent to the server on this stream.
     send_window: i64,
-    /// The part of the request body that was not sent yet.
+    /// The part of the request body that has not been sent yet.
     unsent: Bytes,
-    /// True if the stream is in [`Machine::queue`].
+    /// True if the stream is in [`StateMachine::send_queue`].
     is_queued: bool,
 }
 
-/// A DATA frame that has arrived in part. Its payload is passed on at once and not collected.
+/// A partially received DATA frame. Its payload is passed on immediately, without buffering.
 #[derive(Clone, Copy, Debug)]
 struct Data {
     stream: u32,
@@ -124,7 +125,7 @@ struct Data {
     is_end: bool,
 }
 
-/// Response headers that have arrived in part.
+/// A partially received header block.
 #[derive(Debug)]
 struct Block {
     stream: u32,
@@ -139,7 +140,7 @@ pub(crate) struct Machine<R> {
     out: Vec<u8>,
     /// Number of bytes of `out` that were written to the socket.
     written: usize,
-    /// The start of a frame that has not arrived completely; for DATA, only the frame header.
+    /// The start of an incomplete frame; for DATA, only the frame header.
     start: Vec<u8>,
     data: Option<Data>,
     block: Option<Block>,
@@ -151,10 +152,10 @@ pub(crate) struct Machine<R> {
     max_frame_bytes: usize,
     send_window: i64,
     window: i64,
-    /// True if new streams begin with an empty window.
+    /// True if new streams start with an empty receive window.
     holds_back: bool,
-    /// Streams that have a part of their request body to send, and wait for the connection's window or for room in the output.
-    /// A stream whose own window is empty is queued when that window is updated.
+    /// Streams with unsent request body data that wait for the connection window or for space in the output buffer. A
+    /// stream whose own window is empty is queued when that window is updated.
     queue: VecDeque<u32>,
     goaway: Option<GoAway>,
     has_settings: bool,
@@ -162,7 +163,7 @@ pub(crate) struct Machine<R> {
 }
 
 impl<R: Receiver> Machine<R> {
-    /// Writes the preface, SETTINGS, and a PING. The answer to the PING shows that the server's SETTINGS have arrived.
+    /// Writes the preface, SETTINGS and a PING. The PING acknowledgement shows that the server's SETTINGS have arrived.
     pub(crate) fn new() -> Self {
         let mut out = Vec::with_capacity(4096);
         out.extend_from_slice(PREFACE);
@@ -204,12 +205,12 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// True if the server has sent its SETTINGS and answered the PING.
+    /// True if the server has sent its SETTINGS and acknowledged the PING.
     pub(crate) fn is_established(&self) -> bool {
         self.has_settings && self.pongs > 0
     }
 
-    /// True if new streams may be opened: the server has sent no GOAWAY, and there are stream numbers left.
+    /// True if new streams may be opened: the server has sent no GOAWAY, and stream IDs remain.
     pub(crate) fn is_usable(&self) -> bool {
         self.goaway.is_none() && self.next_stream <= LAST_STREAM
     }
@@ -227,7 +228,7 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// The server's limit of concurrent streams; `u32::MAX` if it has none.
+    /// The server's concurrent stream limit; `u32::MAX` if it has none.
     pub(crate) fn max_streams(&self) -> u32 {
         self.max_streams
     }
@@ -254,7 +255,7 @@ impl<R: Receiver> Machine<R> {
         self.send_queued();
     }
 
-    /// Opens a stream. Only call this if [`Self::room`] is above zero.
+    /// Opens a stream. Call this only if [`Self::available_streams`] is above zero.
     pub(crate) fn open(
         &mut self,
         head: &Head,
@@ -298,22 +299,23 @@ impl<R: Receiver> Machine<R> {
         id
     }
 
-    /// From now on, the server may send nothing on a new stream before [`Self::release`] or [`Self::grant`]. The size of the
-    /// first window can only be set for all streams of a connection.
+    /// Gives every later stream an empty receive window, so that the server can send no data on it before
+    /// [`Self::unthrottle`] or [`Self::grant`]. The initial window size can only be set for all streams of a
+    /// connection.
     pub(crate) fn hold_back(&mut self) {
         if std::mem::replace(&mut self.holds_back, true) {
             return;
         }
         let [n0, n1] = setting::INITIAL_WINDOW_SIZE.to_be_bytes();
         put(&mut self.out, kind::SETTINGS, 0, 0, &[n0, n1, 0, 0, 0, 0]);
-        // The setting takes the window of open streams, too. Give it back.
+        // The setting also shrinks the windows of open streams, so restore them.
         for id in self.streams.keys() {
             let more = (WINDOW_BYTES as u32).to_be_bytes();
             put(&mut self.out, kind::WINDOW_UPDATE, 0, *id, &more);
         }
     }
 
-    /// Lets the server send as fast as it can on a new stream.
+    /// Lets the server send at full speed on a new stream.
     pub(crate) fn release(&mut self, id: u32) {
         if self.holds_back
             && self.grant(id, WINDOW_BYTES as u32)
@@ -323,7 +325,7 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// Lets the server send up to this many bytes on a stream. False if the stream has ended.
+    /// Lets the server send up to `bytes` bytes on a stream. Returns false if the stream has ended.
     pub(crate) fn grant(&mut self, id: u32, bytes: u32) -> bool {
         let Some(stream) = self.streams.get_mut(&id) else {
             return false;
@@ -364,7 +366,7 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// Queues a stream that has a part of its request body to send.
+    /// Queues a stream that has unsent request body data.
     fn queue(&mut self, id: u32) {
         if let Some(stream) = self.streams.get_mut(&id)
             && !stream.unsent.is_empty()
@@ -376,7 +378,8 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// Sends the request bodies of queued streams, one frame each in turn, as far as windows and output allow.
+    /// Sends the request bodies of queued streams round-robin, one frame each, as far as the windows and the output
+    /// buffer allow.
     fn send_queued(&mut self) {
         while self.send_window > 0
             && self.output().len() < ENOUGH_OUTPUT_BYTES
@@ -412,14 +415,14 @@ impl<R: Receiver> Machine<R> {
         Some(stream)
     }
 
-    /// Resets a stream and returns its receiver. None if the stream has already ended.
+    /// Resets a stream and returns its handler. Returns `None` if the stream has already ended.
     pub(crate) fn cancel(&mut self, id: u32) -> Option<R> {
         let stream = self.remove(id)?;
         self.reset(id, ErrorCode::CANCEL);
         Some(stream.receiver)
     }
 
-    /// Removes all streams because the connection was lost. Returns their receivers, without calling `end`.
+    /// Removes all streams after the connection was lost. Returns their handlers without calling `end`.
     pub(crate) fn abandon(&mut self) -> Vec<R> {
         self.queue.clear();
         self.streams
@@ -461,7 +464,7 @@ impl<R: Receiver> Machine<R> {
         self.reset(id, violation.code);
     }
 
-    /// Processes bytes from the server, in pieces of any size.
+    /// Processes bytes from the server, in chunks of any size.
     pub(crate) fn receive(&mut self, mut bytes: &[u8]) -> Result<(), Violation> {
         loop {
             if self.data.is_some() {
@@ -496,8 +499,8 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// Processes the first frame (for DATA, only the frame header), and returns the bytes that follow. None if the frame is
-    /// incomplete.
+    /// Processes the first frame (for DATA, only the frame header), and returns the remaining bytes. Returns `None` if
+    /// the frame is incomplete.
     fn whole_frame<'a>(&mut self, bytes: &'a [u8]) -> Result<Option<&'a [u8]>, Violation> {
         let Some((header, payload)) = split_header(bytes) else {
             return Ok(None);
@@ -517,7 +520,7 @@ impl<R: Receiver> Machine<R> {
         Ok(Some(rest))
     }
 
-    /// Processes the header of a DATA frame, and the length of its padding if there is one. Returns the bytes that follow.
+    /// Processes the header of a DATA frame and its padding length, if any. Returns the remaining bytes.
     fn data_begins<'a>(
         &mut self,
         header: Header,
@@ -613,7 +616,7 @@ impl<R: Receiver> Machine<R> {
     }
 
     fn deliver(&mut self, id: u32, piece: &[u8]) {
-        // Data may still arrive for a cancelled stream, until the server knows of the cancellation.
+        // Data may still arrive for a cancelled stream until the server receives the reset.
         let Some(stream) = self.streams.get_mut(&id) else {
             return;
         };
@@ -665,7 +668,7 @@ impl<R: Receiver> Machine<R> {
         }
     }
 
-    /// Checks that a stream was opened. Only this client opens streams, and a client's streams have odd numbers.
+    /// Checks that a stream was opened. Only this client opens streams, and client streams have odd IDs.
     fn expect_opened(&self, id: u32) -> Result<(), Violation> {
         if id.is_multiple_of(2) || id >= self.next_stream {
             violation(ErrorCode::PROTOCOL_ERROR, "a frame on an idle stream")
@@ -691,7 +694,7 @@ impl<R: Receiver> Machine<R> {
             kind::PING => self.ping(header, payload),
             kind::GOAWAY => self.goodbye(header, payload),
             kind::WINDOW_UPDATE => self.window_update(header, payload),
-            // Ignore PRIORITY and unknown kinds of frames.
+            // Ignore PRIORITY and unknown frame types.
             _ => Ok(()),
         }
     }
@@ -800,7 +803,8 @@ impl<R: Receiver> Machine<R> {
         let Some(stream) = self.streams.get(&id) else {
             return Ok(());
         };
-        // If the response was already complete, the reset only says that the server does not need the rest of the request body.
+        // If the response was already complete, the reset only means that the server does not need the rest of the
+        // request body.
         let is_whole = stream.has_head
             && ErrorCode(code) == ErrorCode::NO_ERROR
             && stream.announced == Some(stream.received);
@@ -983,8 +987,8 @@ fn split_header(bytes: &[u8]) -> Option<(Header, &[u8])> {
     Some((Header::parse(*header), rest))
 }
 
-/// Number of bytes that are missing until a frame can be processed. For DATA, only the frame header and the length of the
-/// padding are needed.
+/// Number of further bytes needed to process a frame. For DATA, only the frame header and the padding length are
+/// needed.
 fn missing(start: &[u8]) -> Result<usize, Violation> {
     let whole = match split_header(start) {
         None => HEADER_BYTES,
@@ -1019,7 +1023,7 @@ fn fixed_u32(payload: &[u8], message: &'static str) -> Result<u32, Violation> {
     }
 }
 
-/// A fast hash for stream numbers. This client chooses them, so a server cannot provoke collisions.
+/// A fast hasher for stream IDs. The client chooses the IDs, so a server cannot provoke collisions.
 #[derive(Debug, Default)]
 pub(crate) struct StreamHasher(u64);
 

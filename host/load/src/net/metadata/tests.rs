@@ -22,7 +22,7 @@ fn every_format_has_its_token() {
     // Lists of custom kinds have their metadata last.
     let json = format!(r#"{{"items":[{{"data":"{long}"}}],"metadata":{{"continue":"abc"}}}}"#);
     let yaml = "items:\n- metadata:\n    continue: no\n  continue: no\nmetadata:\n  continue: abc\n  resourceVersion: \"1\"\n";
-    // A list with the token, and an item that is cut off.
+    // A list with the token, and a truncated item.
     let list = b"\x0a\x05\x1a\x03abc\x12\x7f";
     let protobuf = [b"k8s\0\x0a\x04\x0a\x02v1\x12\xff\x7f".as_slice(), list].concat();
     let cbor =
@@ -45,7 +45,7 @@ fn every_format_has_its_token() {
 fn every_format_has_the_version_of_an_object() {
     let json = br#"{"kind":"Pod","metadata":{"name":"a","resourceVersion":"812"}}"#;
     let yaml = b"kind: Pod\nmetadata:\n  name: a\n  resourceVersion: \"812\"\n";
-    // An object with a name, its version and a generation, whose end is cut off.
+    // A truncated object with a name, a resource version and a generation.
     let object = b"\x0a\x7f\x0a\x01a\x32\x03812\x38\x01";
     let protobuf = [b"k8s\0\x0a\x04\x0a\x02v1\x12\xff\x7f".as_slice(), object].concat();
     let cbor = b"\xd9\xd9\xf7\xa1\x48metadata\xa1\x4fresourceVersion\x43812";
@@ -58,7 +58,7 @@ fn every_format_has_the_version_of_an_object() {
         let found = find(Field::ResourceVersion, content_type, body);
         assert_eq!(found.as_deref(), Some("812"), "{content_type}");
     }
-    // A deletion is answered with a status.
+    // The response to a DELETE is a Status.
     let status = br#"{"kind":"Status","metadata":{},"status":"Success"}"#;
     assert_eq!(
         find(Field::ResourceVersion, "application/json", status),

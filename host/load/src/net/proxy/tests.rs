@@ -2,7 +2,7 @@ use tokio::net::TcpListener;
 
 use super::*;
 
-/// Acts as a SOCKS5 proxy that asks for a password; returns the client's request.
+/// Acts as a SOCKS5 proxy that requires a password; returns the client's request.
 async fn play(listener: TcpListener, reply: u8) -> Vec<u8> {
     let (mut stream, _) = listener.accept().await.unwrap();
     let mut hello = [0; 4];
@@ -37,7 +37,7 @@ async fn a_socks_proxy_gets_the_name() {
         let (asked, tunnel) = tokio::join!(play(listener, reply), proxy.dial("api.example", 443));
         assert_eq!(asked, b"\x05\x01\x00\x03\x0bapi.example\x01\xbb");
         match tunnel {
-            // The bytes after the proxy's answer come from the server.
+            // The bytes after the proxy's reply come from the server.
             Ok(mut stream) => assert_eq!(stream.read_u8().await.unwrap(), b'!'),
             Err(error) => assert_eq!(error.to_string(), expected),
         }

@@ -12,7 +12,7 @@ use rustls_pki_types::PrivateKeyDer;
 
 use super::*;
 
-/// A client, and the buffered server of rustls.
+/// A client, paired with a buffered rustls server.
 struct Pair {
     client: Tls,
     server: ServerConnection,

@@ -50,7 +50,7 @@ fn the_version_of_each_object_is_read() {
             assert_eq!(versions, [812, 812], "{content_type}");
         }
     }
-    // A bookmark is no change of an object.
+    // A bookmark is not an object change.
     let mut scanner = scan(b"", format!("{PLAIN_BOOKMARK}\n").as_bytes(), 9);
     assert_eq!(scanner.take_versions().count(), 0);
 }

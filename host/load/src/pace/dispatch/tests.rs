@@ -60,9 +60,9 @@ fn a_full_backlog_drops_the_newest() {
             ..limits()
         },
     );
-    assert!(dispatch.is_due(3 * MS, 0)); // 0..=3 due, 0 and 1 wait, 2 and 3 dropped
+    assert!(dispatch.is_due(3 * MS, 0)); // Arrivals 0 to 3 are scheduled: 0 and 1 wait, 2 and 3 are dropped.
     assert_eq!(dispatch.take(3 * MS, 0).unwrap().intended_ns, 0);
-    assert!(dispatch.is_due(4 * MS, 0)); // 4 fits again
+    assert!(dispatch.is_due(4 * MS, 0)); // Arrival 4 fits again.
     assert_eq!(drain(&mut dispatch, 4 * MS, 0), [MS, 4 * MS]);
     assert_eq!(dispatch.counts(), (5, 2));
 }
@@ -110,7 +110,7 @@ fn duration_ends_the_handing_out_and_counts_what_was_not_sent() {
     assert_eq!(drain(&mut dispatch, 4 * MS, 1).len(), 5);
     dispatch.end(10 * MS);
     assert!(!dispatch.is_due(10 * MS, 1));
-    // 10 arrivals were due in [0, 10 ms): 5 were sent, 5 dropped.
+    // 10 arrivals were scheduled in [0, 10 ms): 5 were sent, 5 dropped.
     assert_eq!(dispatch.counts(), (10, 5));
     assert!(dispatch.is_exhausted());
 }

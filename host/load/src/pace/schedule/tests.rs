@@ -1,6 +1,6 @@
 use super::*;
 
-/// Clients 0 to 9, dealt out to shards as the engine does it with ten connections.
+/// Distributes clients 0 to 9 across shards, as the engine does with ten connections.
 fn shares(shards: u32) -> Vec<Share> {
     let of = |shard| (0..10).filter(|client| client % shards == shard).collect();
     (0..shards).map(|shard| Share::new(10, of(shard))).collect()

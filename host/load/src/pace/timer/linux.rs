@@ -1,4 +1,5 @@
-//! Timer of a shard, made of a timerfd. It is set once for each wake-up. It is never read, as setting it also resets it.
+//! A shard's timer, based on a timerfd. The timerfd is armed once per wake-up. It is never read, because arming it also
+//! resets it.
 
 use std::{
     io,

@@ -1,6 +1,6 @@
 //! Timer for systems without timerfd: a thread that sleeps and then wakes the shard, up to about 100 µs late.
 //!
-//! The runtime's own timer is up to a millisecond late, and the self-check would blame a busy machine for that.
+//! The runtime's own timer is up to a millisecond late, which the self-check would attribute to a busy machine.
 
 use std::{
     io,
@@ -41,7 +41,7 @@ impl Fine {
     }
 }
 
-/// Notifies `alarm` at the latest time that was received. Ends when the timer is dropped.
+/// Notifies `alarm` at the most recently received deadline. Exits when the timer is dropped.
 fn ring(moments: &Receiver<Instant>, alarm: &Notify) {
     while let Ok(mut moment) = moments.recv() {
         loop {

@@ -9,7 +9,7 @@ fn alarms_ring_at_their_last_time_and_once() {
     let mut alarms = Alarms::new(3);
     assert!(alarms.set(0, Some(at(10))));
     assert!(!alarms.set(1, Some(at(20))));
-    // One alarm is postponed, one is brought forward, and one is cancelled.
+    // One timer is postponed, one is brought forward, and one is cancelled.
     assert!(!alarms.set(0, Some(at(30))));
     assert!(alarms.set(1, Some(at(5))));
     assert!(alarms.set(2, Some(at(4))));

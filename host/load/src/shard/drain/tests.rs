@@ -23,7 +23,7 @@ fn the_rest_of_the_duration_is_waited_for_only_if_nothing_cut_it_short() {
     wait.cut_short(start + seconds(51));
     assert_eq!(wait.end(), Some(start + seconds(61)));
     assert!(!wait.holds_watches(start + seconds(61)));
-    // A later change never makes the wait longer.
+    // A later change never extends the drain period.
     wait.cut_short(start + seconds(55));
     assert_eq!(wait.end(), Some(start + seconds(61)));
 }

@@ -20,7 +20,7 @@ fn a_near_arrival_is_slept_to_and_never_over() {
         assert_eq!(pause(crowd, us(100), Some(us(5))), None);
     }
     assert_eq!(Crowd::of(2, 1, 10), Crowd::Few);
-    // With several responses in a read, their receive times would be wrong by the length of the sleep.
+    // With several responses in a read, their receive timestamps would be off by the length of the sleep.
     assert_eq!(pause(Crowd::One, us(20), Some(us(140))), Some(us(140)));
     assert_eq!(pause(Crowd::Few, us(20), Some(us(140))), None);
 }

@@ -1,17 +1,18 @@
-//! Chooses a pause between reads while slow, large responses trickle in. An API server compresses a list 4 KiB at a time, and
-//! waking up for each piece would cost several times as much as reading it.
+//! Chooses a pause between reads while slow, large responses arrive in small chunks. An API server compresses a list 4
+//! KiB at a time, and waking up for each chunk would cost several times as much as reading it.
 //!
-//! A socket's buffer that fills up would slow the server down. So the pause begins short, grows while little arrives during
-//! it, and is halved as soon as a read is large.
+//! A full socket buffer would slow the server down. The pause therefore starts short, grows while little data arrives
+//! during it, and is halved after a large read.
 
 use std::time::Duration;
 
 /// A shorter pause saves too few wake-ups.
 const SHORTEST: Duration = Duration::from_micros(100);
 const LONGEST: Duration = Duration::from_millis(2);
-/// Half of the window with which Linux begins a connection.
+/// Half of Linux's initial TCP receive window.
 const LARGE_BYTES: usize = 32 << 10;
-/// The pause takes at most this fraction of the time of fast responses: in a closed loop, the next request waits for its end.
+/// The pause is at most the latency of fast responses divided by this number, because in a closed loop the pause delays
+/// the next request.
 const PART_OF_FAST: u32 = 32;
 
 #[derive(Clone, Copy, Debug)]
@@ -29,14 +30,15 @@ impl Trickle {
         }
     }
 
-    /// Lets a pause that has become too short be tried again after some answers.
+    /// Grows a pause that has shrunk below the minimum, so that pausing is retried after some responses.
     pub(super) fn note_answer(&mut self) {
         if self.pause < SHORTEST {
             self.grow();
         }
     }
 
-    /// The next pause, of at most `limit`. `largest_read` is that since the last call, and `fast` the time of fast responses.
+    /// The next pause, of at most `limit`. `largest_read` is the size of the largest read since the last call, and
+    /// `fast_latency` is the latency of fast responses.
     pub(super) fn next(
         &mut self,
         largest_read: usize,

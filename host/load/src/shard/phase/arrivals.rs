@@ -1,4 +1,4 @@
-//! Hands arrivals to free clients, and keeps requests ready for them.
+//! Assigns the rate limiter's arrivals to idle clients, and keeps requests prefetched for them.
 
 use std::time::{Duration, Instant};
 
@@ -9,9 +9,9 @@ use crate::{
     shard::feed::{FetchedRequest, MAX_PREFETCH},
 };
 
-/// Pause before a source without requests is asked again, if there is no outcome in the meantime.
+/// Delay before a source without requests is polled again, unless an outcome arrives first.
 const ASK_AGAIN: Duration = Duration::from_millis(1);
-/// A call of the source that takes no longer does not make a request late.
+/// A call to the source that takes at most this long does not make a request late.
 const QUICK_CALL: Duration = Duration::from_millis(1);
 
 /// An arrival, with the request to send for it.
@@ -21,13 +21,13 @@ pub(super) struct Claimed {
     pub(super) at: Instant,
 }
 
-/// What the release of arrivals waits for: a free client, or requests from the source.
+/// Tracks whether the release of arrivals is waiting for an idle client or for requests from the source.
 pub(super) struct PacerState {
-    /// True if an arrival is due and waits for a free client.
+    /// True if a ready arrival is waiting for an idle client.
     pub(super) needs_client: bool,
-    /// When the source was last asked for requests.
+    /// When the source was last polled for requests.
     asked: Instant,
-    /// Since when requests have been ready. Arrivals that were due earlier had to wait for the source.
+    /// Since when requests have been ready. Arrivals scheduled before this time had to wait for the source.
     fed_since_ns: u64,
 }
 
@@ -42,7 +42,7 @@ impl PacerState {
 }
 
 impl Phase {
-    /// Assigns due arrivals to free clients.
+    /// Assigns ready arrivals to idle clients.
     pub(in crate::shard) fn release(&mut self) {
         while let Some(me) = self.clients.peek_idle()
             && let Some(claimed) = self.claim(me)
@@ -52,8 +52,8 @@ impl Phase {
         }
     }
 
-    /// Takes an arrival that is due, with a request to send for it. `longest_free` is the client that has been free for the
-    /// longest time.
+    /// Takes a ready arrival from the rate limiter, with a request to send for it. `oldest_idle` is the client that has
+    /// been idle the longest.
     pub(super) fn claim(&mut self, longest_free: u32) -> Option<Claimed> {
         if self.is_over() {
             return None;
@@ -71,11 +71,12 @@ impl Phase {
             let had_failed = self.feed.has_failed();
             if !self.feed.is_dry() {
                 self.refill();
-                // In a closed loop, a request is due as soon as it can be sent, which is after the refill.
+                // In a closed loop, a request is scheduled as soon as it can be sent, which is after the refill.
                 at = Instant::now();
                 now_ns = self.clock.at_ns(at);
             }
-            // Few requests are kept of a source that reacts to outcomes, so clients that become free together have to ask for more.
+            // Few requests are prefetched from a source that reacts to outcomes, so clients that become idle together
+            // must fetch more.
             let is_in_time = self.feed.wants_outcomes()
                 && !self.feed.is_empty()
                 && self.feed.last_call() < QUICK_CALL;
@@ -107,7 +108,7 @@ impl Phase {
         })
     }
 
-    /// Sends the requests that are due and prefetches more. Must be called again at the returned time, or when signalled.
+    /// Sends the ready requests and prefetches more. Must be called again at the returned time, or when signalled.
     pub(in crate::shard) fn release_and_refill(&mut self) -> Option<Instant> {
         self.release();
         if let Err(error) = self.tell_source() {
@@ -145,7 +146,8 @@ impl Phase {
         Some(now)
     }
 
-    /// Passes outcomes to the source once there are many, or when its next arrival time may depend on them.
+    /// Passes outcomes to the source when the buffer is full, or when the source's next arrival time may depend on
+    /// them.
     fn tell_source(&mut self) -> Result<(), SourceError> {
         if !self.dispatch.lacks_times() {
             return self.feed.send_outcomes_if_many();
@@ -160,7 +162,7 @@ impl Phase {
         self.feed.is_below(self.clients.len().min(MAX_PREFETCH))
     }
 
-    /// Asks the source for more requests, and for more arrival times if it provides them.
+    /// Fetches more requests from the source, and more arrival times if the source provides them.
     fn refill(&mut self) {
         let was_empty = self.feed.is_empty();
         self.pacer.asked = Instant::now();
@@ -180,7 +182,7 @@ impl Phase {
         };
         while !replay.is_ended() && self.feed.needs_times(replay) {
             if !self.feed.schedule(replay)? {
-                // A source that reacts to outcomes may set the next time after one that is still to come.
+                // A source that reacts to outcomes may provide the next time after a future outcome.
                 let is_waiting =
                     self.clients.busy() > 0 || replay.len() > 0 || self.feed.is_empty();
                 if !(self.feed.wants_outcomes() && is_waiting) {

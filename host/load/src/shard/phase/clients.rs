@@ -17,19 +17,19 @@ pub(super) struct Client {
     pub(super) free_since_ns: u64,
 }
 
-/// What a client is waiting for.
+/// The state of a client.
 #[derive(Default)]
 pub(super) enum State {
-    /// Free, and waiting for an arrival.
+    /// Waiting for an arrival.
     #[default]
     Idle,
     /// Waiting for a stream on its connection.
     Queued,
-    /// Waiting for the answer.
+    /// Waiting for the response.
     Sent(OpenStream),
-    /// Holding a watch open until its time is over.
+    /// Holding a watch open until its hold duration ends.
     Holding(OpenStream),
-    /// Waiting to retry, after the pause that the server asked for. If the phase ends first, `answer` is recorded.
+    /// Waiting for the server's `Retry-After` delay. If the phase ends first, `completion` is recorded.
     Paused { since: Instant, answer: Completion },
 }
 
@@ -39,15 +39,15 @@ pub(super) enum State {
 /// are changed with [`Self::set_state`].
 pub(super) struct ClientPool {
     clients: Vec<Client>,
-    /// Free clients, starting with the one that has been free for the longest time.
+    /// Idle clients, longest-idle first.
     idle: VecDeque<u32>,
     /// Number of clients that are handling a request.
     busy: u32,
-    /// Number of clients that are waiting for an answer.
+    /// Number of clients that are waiting for a response.
     in_flight: u32,
-    /// Number of connections on which a client is waiting for an answer.
+    /// Number of connections with a request in flight.
     connections_in_use: u32,
-    /// Number of requests being handled, for each [`Patience`].
+    /// Number of requests being handled, for each [`ReadDelay`].
     by_patience: [u32; 3],
 }
 
@@ -157,7 +157,8 @@ impl ClientPool {
         Some(before)
     }
 
-    /// True if every current request is in flight, is alone on its connection, and has at least this patience.
+    /// True if every current request is in flight, is alone on its connection, and tolerates a read delay of at least
+    /// `min_delay`.
     pub(super) fn all_can_wait(&self, least: Patience) -> bool {
         self.in_flight == self.busy
             && self.connections_in_use == self.busy

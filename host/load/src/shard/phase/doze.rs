@@ -1,8 +1,9 @@
-//! At low rates the thread sleeps from one arrival to the next, and reads the answer afterwards: waking up for the answer would
-//! cost more CPU time than the whole request.
+//! Idle sleep: at low rates, the thread sleeps from one arrival to the next and reads the response afterwards. Waking
+//! up for the response would cost more CPU time than the whole request.
 //!
-//! The kernel notes when the last bytes of a socket were received. That is the exact end of an answer which is alone on its
-//! connection, fits into the socket's buffer, and needs no reaction. The thread dozes only while all requests are such.
+//! The kernel records when a socket last received bytes. That timestamp is the exact end of a response that is alone on
+//! its connection, fits into the socket's buffer, and needs no action from the client. The thread sleeps only while all
+//! requests meet these conditions.
 
 use std::time::{Duration, Instant};
 
@@ -12,19 +13,19 @@ use crate::{
     request::ExchangeKind,
 };
 
-/// The longest sleep. Signals, timers and the server's frames wait for its end.
+/// Maximum idle sleep. Signals, timers and the server's frames are not handled until it ends.
 const LONGEST: Duration = Duration::from_millis(5);
-/// A body of this size fits into the first window of HTTP/2, and into any socket's receive buffer.
+/// A body of this size fits into HTTP/2's initial window, and into any socket's receive buffer.
 const SMALL_BYTES: u64 = 16 << 10;
 
-/// How long the answer to a request can be left unread.
+/// How long the response to a request may stay unread.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Patience {
-    /// The exchange needs reactions, or has times between its beginning and its end.
+    /// The exchange needs action from the client, or timestamps between its start and its end.
     None,
-    /// As long as the socket's buffer has room.
+    /// As long as the socket's buffer has space.
     Short,
-    /// Until the next arrival, as all answers to its template have been small.
+    /// Until the next arrival, because all responses to the template have been small.
     Long,
 }
 
@@ -42,7 +43,7 @@ impl Request {
         }
     }
 
-    /// A refusal is small, and says nothing about the size of a success.
+    /// Ignores error responses, which are small and do not predict the size of a successful response.
     pub(super) fn note_size(&self, answer: &Completion) {
         if (200..300).contains(&answer.status) {
             let largest = &self.template.largest_answer;
@@ -52,7 +53,8 @@ impl Request {
 }
 
 impl Phase {
-    /// True if each busy client waits for an answer of its own connection, with at least this patience.
+    /// True if each busy client is alone on its connection, and its response tolerates a read delay of at least
+    /// `min_delay`.
     pub(super) fn all_can_wait(&self, least: Patience) -> bool {
         self.settings.may_read_late
             && has_kernel_times()
@@ -60,10 +62,10 @@ impl Phase {
             && !self.feed.wants_outcomes()
     }
 
-    /// True if nothing needs the thread before the arrival that is due at `next`.
+    /// True if nothing needs the thread before the arrival that is scheduled at `next`.
     pub(in crate::shard) fn may_doze(&self, next: Instant) -> bool {
         let next_client = self.clients.peek_idle().and_then(|me| self.clients.get(me));
-        // After a GOAWAY that is heard late, a request would have to wait for the new connection.
+        // If a GOAWAY is read late, a request would have to wait for the new connection.
         let is_steady =
             |client: &Client| client.connection.is_free() && !client.connection.has_seen_losses();
         self.all_can_wait(Patience::Long)
@@ -72,7 +74,8 @@ impl Phase {
             && next <= Instant::now() + LONGEST
     }
 
-    /// Assigns due arrivals to free clients whose connections have no unread answer: a second answer would take its timestamp.
+    /// Assigns ready arrivals to idle clients whose connections have no unread response. A second response would
+    /// overwrite the first response's timestamp.
     pub(in crate::shard) fn release_after_doze(&mut self) {
         while let Some(me) = self.clients.peek_idle()
             && let Some(client) = self.clients.get(me)

@@ -1,11 +1,11 @@
 //! The ways to end a phase.
 //!
-//! - `close`: no more requests.
-//! - `end`: drop the arrivals that are due, then `close`.
-//! - `time_is_up`: `end` at the planned time, and close watches.
-//! - `stop`: `end` early, close watches, and retry nothing.
-//! - `hurry`: `stop` at the user's request, with a shorter wait for the last answers.
-//! - `abort`: `stop`, and cancel the requests in flight.
+//! - `close`: send no more requests.
+//! - `end`: drop the backlog, then `close`.
+//! - `on_duration_elapsed`: `end` at the planned time, and close watches.
+//! - `stop`: `end` early, close watches, and disable retries.
+//! - `interrupt`: `stop` at the user's request, with a shorter drain period.
+//! - `abort`: `stop`, and cancel the in-flight requests.
 //! - `fail`: `end` because the source failed, and `stop` all shards.
 
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use super::{Phase, State, lifecycle::Cutoff};
 use crate::{net::exchange::End, request::SourceError, shard::drain::Draining};
 
-/// Longest time to spend, at the end of a phase, on fetching the arrival times that were due by then.
+/// Time limit, at the end of a phase, for fetching the remaining arrival times that were scheduled before the end.
 const LONGEST_COUNT: Duration = Duration::from_secs(1);
 
 impl Phase {
@@ -42,7 +42,7 @@ impl Phase {
         self.signals.runner.notify_one();
     }
 
-    /// Begins or shortens the wait for the last answers.
+    /// Starts or shortens the drain period.
     fn drain(&mut self, change: impl FnOnce(&mut Draining, Instant)) {
         change(&mut self.lifecycle.draining, Instant::now());
         self.set_alarm(self.clients.len() as u32, self.lifecycle.draining.end());
@@ -65,7 +65,7 @@ impl Phase {
         let now = Instant::now();
         let now_ns = self.clock.at_ns(now);
         self.dispatch.drop_due(now_ns);
-        // Arrival times are fetched from the source a few at a time, so fetch the rest of those that were due.
+        // Arrival times are fetched from the source in batches, so fetch the remaining times up to now.
         while self.dispatch.lacks_times() && now.elapsed() < LONGEST_COUNT {
             if self.reschedule().is_err() || self.dispatch.lacks_times() {
                 break;
@@ -100,7 +100,7 @@ impl Phase {
         (0..self.clients.len() as u32).for_each(|me| self.give_up(me, End::Aborted));
     }
 
-    /// Gives up the requests that have no answer at the end of the wait.
+    /// Abandons the requests that are still in flight at the end of the drain period.
     pub(super) fn give_up_unanswered(&mut self, now: Instant) {
         let holds_watches = self.lifecycle.draining.holds_watches(now);
         for me in 0..self.clients.len() as u32 {

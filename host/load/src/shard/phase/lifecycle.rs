@@ -20,11 +20,11 @@ pub(super) struct Lifecycle {
     pub(super) closed: Option<Progress>,
     cutoff: Cutoff,
     pub(super) draining: Draining,
-    /// True if the watches that were held as long as the load went on have been told to end.
+    /// True if the watches that are held for the whole phase have been signalled to end.
     pub(super) has_ended_watches: bool,
     pub(super) failure: Option<SourceError>,
-    /// Ends the phase on all shards if this shard fails, because the other shards alone would send a smaller load than was
-    /// asked for.
+    /// Stops the phase on all shards if this shard fails, because the other shards alone would send less than the
+    /// configured load.
     pub(super) all_shards: Stop,
     pub(super) has_panicked: bool,
 }

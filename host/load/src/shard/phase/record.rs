@@ -13,15 +13,15 @@ use crate::{
 /// Measurements that cover the whole phase. The phase's recorder, in contrast, is replaced after each interval.
 #[derive(Default)]
 pub(in crate::shard) struct Totals {
-    /// Number of requests that were handed to connections, with each attempt and page.
+    /// Number of requests passed to connections, counting every attempt and page.
     pub(in crate::shard) sends: u64,
     /// Number of finished requests.
     pub(super) answered: u64,
     pub(in crate::shard) last_answer_ns: u64,
-    /// Longest time that an arrival waited for a free client.
+    /// Maximum time that an arrival waited for an idle client.
     pub(in crate::shard) longest_wait_ns: u64,
     pub(in crate::shard) streams: StreamRecorder,
-    /// Half of the planned duration; none once that time has passed.
+    /// Half of the planned duration; `None` once that time has passed.
     half_ns: Option<u64>,
 }
 
@@ -40,8 +40,8 @@ impl Totals {
 }
 
 impl Phase {
-    /// Records the send lag of an arrival that a client took at `at`. The first arrival in the second half of the phase also
-    /// records the number of unfinished requests.
+    /// Records the send lag of an arrival that a client claimed at `claimed_at`. The first arrival in the second half
+    /// of the phase also records the number of in-flight requests.
     pub(super) fn record_start(&mut self, arrival: &Arrival, at: Instant) {
         let lag_ns = self.clock.at_ns(at).saturating_sub(arrival.possible_ns);
         self.recorder.send_lag.record(lag_ns);

@@ -15,7 +15,7 @@ use crate::{
     shard::feed::FetchedRequest,
 };
 
-/// Watches that are to be held this long are held as long as the load goes on.
+/// A watch with at least this hold duration is held for the whole phase.
 const WHOLE_LOAD: Duration = Duration::from_secs(24 * 3600);
 
 /// A request that is being handled, with all its attempts.
@@ -27,11 +27,11 @@ pub(super) struct Request {
     pub(super) intended_ns: u64,
     /// When the request was first sent. The service time includes all retries.
     pub(super) sent: Option<Instant>,
-    /// Time since the first send that is not service time: pauses for Retry-After, and waits for a stream.
+    /// Time since the first send that does not count as service time: `Retry-After` delays and stream waits.
     pub(super) paused: Duration,
     /// Set while the request waits because all streams of its connection are in use.
     pub(super) stream_wait_since: Option<Instant>,
-    /// Total length of those waits.
+    /// Total duration of the stream waits.
     pub(super) stream_wait_ns: u64,
     pub(super) patience: Patience,
     pub(super) resends: u32,
@@ -66,7 +66,7 @@ impl Request {
         request
     }
 
-    /// How long a watch is to be held open.
+    /// How long to hold a watch open; `None` if the request is not a held watch.
     pub(super) fn hold(&self) -> Option<Duration> {
         let ExchangeKind::Watch { hold } = self.template.kind else {
             return None;
@@ -74,13 +74,13 @@ impl Request {
         Some(self.fetched.hold.unwrap_or(hold))
     }
 
-    /// True for a watch that is held as long as the load goes on.
+    /// True for a watch that is held for the whole phase.
     pub(super) fn is_of_whole_load(&self) -> bool {
         self.hold().is_some_and(|hold| hold >= WHOLE_LOAD)
     }
 }
 
-/// The path of a list's next page. The server refuses a token together with a resource version.
+/// Builds the path of a list's next page. The server rejects a continue token together with a resource version.
 pub(super) fn next_page(path: &PathAndQuery, token: &str) -> Option<PathAndQuery> {
     let query = path.query().unwrap_or_default().as_bytes();
     let kept = form_urlencoded::parse(query).filter(|(key, _)| {
@@ -96,7 +96,7 @@ pub(super) fn next_page(path: &PathAndQuery, token: &str) -> Option<PathAndQuery
     PathAndQuery::from_maybe_shared(Bytes::from(next.finish())).ok()
 }
 
-/// The pause before a retry. As in kperf, 429 and 5xx are retried if the answer has a Retry-After.
+/// The delay before a retry. As in kperf, 429 and 5xx are retried if the response has a `Retry-After` header.
 pub(super) fn retry_pause(answer: &Completion) -> Option<Duration> {
     let is_retryable = answer.status == 429 || (500..600).contains(&answer.status);
     let seconds = answer.retry_after.filter(|_| is_retryable)?;

@@ -12,10 +12,10 @@ use crate::{
 pub(super) struct Settings {
     pub(super) deadline: Option<Duration>,
     pub(super) max_retries: u32,
-    /// Requests that are sent later after their intended time than this count as late.
+    /// A request that is sent more than this long after its scheduled time counts as late.
     pub(super) late_after_ns: u64,
-    /// True if the settings allow reading answers long after they arrive. Never with HTTP/1.1: a request fails on a socket that
-    /// the server has closed in the meantime.
+    /// True if responses may be read long after they arrive. Never true for HTTP/1.1, where a request fails on a socket
+    /// that the server has closed in the meantime.
     pub(super) may_read_late: bool,
     /// True if only the number of requests ends the phase.
     pub(super) ends_by_count: bool,

@@ -1,5 +1,5 @@
-//! Measures how long requests wait for an HTTP/2 stream. The wait counts towards the response time, and never towards the
-//! service time. A request that finds a free stream reads no clock here.
+//! Measures how long requests wait for an HTTP/2 stream. The wait counts towards the response time, and never towards
+//! the service time. A request that finds an available stream causes no clock read here.
 
 use std::time::{Duration, Instant};
 

@@ -1,4 +1,4 @@
-//! The waits of clients that end at a time: deadlines, watches that are held, pauses before retries.
+//! Handles client timers: request deadlines, held watches, and retry delays.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,8 @@ impl Phase {
         }
     }
 
-    /// Starts the deadline of a request. It first covers the wait for a stream, and starts anew when the request is sent.
+    /// Starts the deadline of a request. The deadline first covers the wait for a stream, and restarts when the request
+    /// is sent.
     pub(super) fn start_deadline(&mut self, me: u32, now: Instant) {
         let client = self.clients.get(me);
         let deadline = client.and_then(|client| client.request.as_ref()?.deadline);
@@ -51,9 +52,10 @@ impl Phase {
         }
     }
 
-    /// Fails if all clients hold watches until the end of a load that only ends after further requests.
+    /// Fails the phase if every client holds a watch for the whole phase, while the phase can only end after further
+    /// requests.
     fn check_free_clients(&mut self) {
-        // The source may have said only after its last request that it has no more.
+        // The source may have reported its end only after its last request.
         self.close_if_exhausted();
         if !self.settings.ends_by_count
             || self.is_over()
@@ -79,7 +81,7 @@ impl Phase {
         }
     }
 
-    /// Ends the watches that are held as long as the load goes on, if there is nothing else to wait for.
+    /// Ends the watches that are held for the whole phase, once there is nothing else to wait for.
     pub(super) fn end_last_watches(&mut self) {
         let now = Instant::now();
         if self.lifecycle.has_ended_watches
@@ -103,7 +105,7 @@ impl Phase {
         self.signals.runner.notify_one();
     }
 
-    /// Handles every alarm that is due.
+    /// Handles every expired client timer.
     pub(in crate::shard) fn ring(&mut self) {
         let now = Instant::now();
         while let Some(me) = self.alarms.take_due(now) {
@@ -126,8 +128,8 @@ impl Phase {
         }
     }
 
-    /// Ends a watch or a pause early. The watch counts as a success; after a pause, the answer that asked for the retry is
-    /// recorded.
+    /// Ends a held watch or a retry delay early. The watch counts as a success; for a retry delay, the response that
+    /// requested the retry is recorded.
     pub(super) fn end_wait(&mut self, me: u32) {
         match self.enter(me, State::Idle) {
             State::Holding(stream) => {
@@ -142,12 +144,12 @@ impl Phase {
         }
     }
 
-    /// Ends a client's request without an answer.
+    /// Ends a client's request without a response.
     pub(super) fn give_up(&mut self, me: u32, why: End) {
         let exchange = match self.enter(me, State::Idle) {
             State::Idle => return,
             State::Sent(stream) | State::Holding(stream) => match stream.cancel() {
-                // The answer has already come, and will be recorded.
+                // The response has already arrived, and will be recorded.
                 None => return,
                 exchange => exchange,
             },

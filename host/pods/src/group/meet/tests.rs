@@ -136,7 +136,7 @@ async fn a_stop_ends_the_wait() {
     assert!(matches!(met, Err(MeetError::Stopped)), "{met:?}");
 }
 
-/// A server with one ConfigMap. It answers 429 for a while before it accepts a patch.
+/// A server with one ConfigMap. It rejects patches with 429 for a while before it accepts them.
 struct BusyServer {
     listener: tokio::net::TcpListener,
     since: Instant,
@@ -219,7 +219,7 @@ async fn a_start_that_is_written_late_is_still_ahead() {
     let server = BusyServer {
         listener,
         since: Instant::now(),
-        // This takes longer than the margin.
+        // Longer than the start margin.
         busy: Duration::from_millis(2_500),
         data: serde_json::json!({}),
         version: 1,

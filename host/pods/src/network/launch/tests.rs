@@ -64,7 +64,7 @@ fn lasting_troubles_are_hopeless() {
         .hopeless(&[("kperf-worker", 2)], at(10), patience)
         .unwrap();
     assert_eq!(why, ["kperf-worker-0: ImagePullBackOff"]);
-    // After a pod has run, the time starts again.
+    // The timer restarts after a pod has been running.
     troubles.look(vec![], at(11));
     troubles.look(back_off, at(12));
     assert_eq!(

@@ -1,4 +1,4 @@
-//! Shows a history as text, and as a report for exporters.
+//! Formats a history as text, and converts it to a report for exporters.
 
 use std::time::SystemTime;
 
@@ -11,8 +11,8 @@ use crate::compare::{
 };
 
 impl History {
-    /// There is an answer only if the newest runs are usable, and at least half of all, and if there are enough to split into
-    /// runs before and after a change.
+    /// The result is inconclusive unless the most recent runs are valid, at least half of all runs are valid, and there
+    /// are enough runs for both sides of a change point.
     pub fn outcome(&self) -> Outcome {
         let kept = self.runs.len();
         if !self.is_current || kept < 2 * FEWEST || 2 * kept < self.given {
@@ -24,7 +24,7 @@ impl History {
         }
     }
 
-    /// A short text: `worse since 2026-12-20/1: load p99 +12.0 % and 2 more (45 runs)`.
+    /// A one-line summary: `regression since 2026-12-20/1: load p99 +12.0 % and 2 more (45 runs)`.
     pub fn summary(&self) -> String {
         let (kept, given) = (self.runs.len(), self.given);
         let runs = if kept == given {
@@ -68,11 +68,11 @@ impl History {
         better.map_or(nothing.clone(), |better| format!("{nothing}; {better}"))
     }
 
-    /// The course that changed last. The course of all times together is preferred if it changed about as recently, because
-    /// it tells the run of a change most surely.
+    /// Returns the trend that changed last. Prefers the overall latency if it changed at about the same time, because
+    /// it locates a change point most reliably.
     fn most_telling<'c>(courses: &[&'c Course]) -> Option<&'c Course> {
         let run = |course: &&Course| course.changes.last().map_or(0, |change| change.run);
-        // Of equally new changes, the first.
+        // On a tie, take the first trend.
         let newest = courses.iter().copied().rev().max_by_key(run)?;
         let mut all = courses.iter().copied();
         let all = all
@@ -80,8 +80,8 @@ impl History {
         all.or(Some(newest))
     }
 
-    /// Converts the history to a report for exporters, with the last change of each number, and the course of those that
-    /// changed and of all times together.
+    /// Converts the history to a report for exporters. The report has the last change of each metric, and the per-run
+    /// values of the overall latency and of the metrics that changed.
     pub fn report(&self, run_id: String, start: SystemTime) -> Report {
         let rows: Vec<&Row> = self.courses.iter().map(|course| &course.last).collect();
         let mut report = report(&rows, self.findings.clone(), run_id, start);
@@ -96,7 +96,7 @@ impl History {
         }
     }
 
-    /// The value in each run. The first run after a change says by how much the number changed.
+    /// Returns one report metric per run. The first run after a change point is labelled with the verdict.
     fn course<'c>(&'c self, course: &'c Course) -> impl Iterator<Item = Metric> + 'c {
         let runs = self.runs.iter().zip(&course.values).enumerate();
         runs.filter_map(|(at, (run, value))| {
@@ -120,7 +120,7 @@ impl History {
 }
 
 impl Run {
-    /// The run's name, with its day if that is not in the name.
+    /// The name of the run, followed by its date unless the name contains it.
     pub fn name_with_day(&self) -> String {
         let day = self.start.get(..10).unwrap_or_default();
         if day.is_empty() || self.name.contains(day) {

@@ -16,7 +16,7 @@ fn late_sends_matter_only_if_it_may_be_worse_without_them() {
     };
     assert!(matches!(verdict(0.01).verdict, Verdict::CannotTell(_)));
     assert_eq!(verdict(2.0).verdict, Verdict::Late);
-    // With infinite lateness, the values before the change may have been better by any amount.
+    // With an infinite bias, the values before the change may have been better by any amount.
     let endless = verdict(f64::INFINITY);
     assert_eq!(endless.verdict, Verdict::Late);
     assert_eq!(endless.interval.unwrap().1, f64::INFINITY);

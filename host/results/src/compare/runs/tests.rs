@@ -3,7 +3,7 @@ use kperf_report::{Histogram, Metric, Outcome, Phase, Quantiles, Series, labels}
 use super::*;
 use crate::compare::{Comparison, compare};
 
-/// A run of 200 requests that took 10 ms each, with these errors in its self-check.
+/// A run of 200 requests with a latency of 10 ms and the given self-check errors.
 fn run(succeeded: u64, errors: &[&str]) -> Report {
     let times = Histogram {
         percentiles_ns: Quantiles::new(&[(0.5, 10_000_000), (0.99, 10_000_000)]),

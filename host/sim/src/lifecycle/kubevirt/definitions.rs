@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// Columns: kind, plural, short names, categories, subresources, printed columns.
+/// Columns: kind, plural, short names, categories, subresources, printer columns.
 type Row = (
     &'static str,
     &'static str,

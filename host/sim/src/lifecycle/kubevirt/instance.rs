@@ -1,5 +1,5 @@
-//! Controller for VirtualMachineInstances. Phases: Pending; Scheduling, while the launcher pod starts; Scheduled, when
-//! it runs; Running, when the node has taken over; and Succeeded before the object is removed.
+//! Controller for VirtualMachineInstances. Phases: Pending; Scheduling, while the launcher pod starts; Scheduled, once
+//! the pod runs; Running, once virt-handler has booted the VM; and Succeeded, before the object is removed.
 
 use serde_json::{Value, json};
 
@@ -98,8 +98,7 @@ impl Worker {
         }
     }
 
-    /// Ends an instance: first its launcher pod is deleted, then the phase becomes Succeeded, then the object is
-    /// removed.
+    /// Terminates an instance: deletes its launcher pod, then sets the phase to Succeeded, then removes the object.
     fn end_instance(&mut self, instance: &Object) {
         if let Some((pod, member)) = self.launcher_of(instance) {
             if !member.leaving {

@@ -8,7 +8,7 @@ use crate::{
     store::Object,
 };
 
-/// Additional seconds for a launcher pod after the time that its machine has to shut down.
+/// Seconds that a launcher pod's grace period adds to the grace period of its VM.
 const GRACE_BEYOND_SECS: i64 = 15;
 
 /// The launcher pod, without its name and owner.
@@ -53,7 +53,7 @@ pub(super) fn launcher(instance: &Object) -> Value {
     pod
 }
 
-/// Requests and limits of the pod: those of the domain. Missing requests follow from the machine's memory and processors.
+/// The pod's requests and limits, copied from the domain. Missing requests are derived from the VM's memory and CPUs.
 fn resources(domain: &Value) -> Value {
     let mut resources = json!({"requests": {}});
     for part in ["requests", "limits"] {

@@ -1,4 +1,4 @@
-//! Controller for VirtualMachines. A machine that should run has an instance with the same name.
+//! Controller for VirtualMachines. A VM that should run has a VirtualMachineInstance with the same name.
 
 use serde_json::{Value, json};
 
@@ -16,12 +16,12 @@ use crate::{
 
 const FINALIZER: &str = "kubevirt.io/virtualMachineControllerFinalize";
 
-/// When a machine should run (`runStrategy`).
+/// When a VM should run (`runStrategy`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Strategy {
-    /// Always; it is restarted whenever its instance ends.
+    /// The VM is restarted whenever its instance finishes.
     Run,
-    /// Until it succeeds; it is restarted only if its instance failed.
+    /// The VM is restarted only if its instance failed.
     RerunOnFailure,
     Once,
     /// Started and stopped only on request.
@@ -144,7 +144,7 @@ impl Worker {
     }
 }
 
-/// True if the instance is missing and must be created.
+/// True if a VM without an instance must create one.
 fn wants_instance(strategy: Strategy, machine: &Value) -> bool {
     let first = machine["status"]["created"].is_null();
     match strategy {

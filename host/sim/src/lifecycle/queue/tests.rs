@@ -20,7 +20,7 @@ fn tasks_come_when_due_in_order_and_once() {
         .collect();
     assert_eq!(names, ["b", "a"]);
     assert_eq!(queue.next(), Some(later));
-    // After a task was done, it can be added again.
+    // A task can be queued again after it has been popped.
     queue.push(now, task("b"));
     assert_eq!(queue.pop(now).unwrap().name, "b");
     assert_eq!(queue.pop(later).unwrap().name, "late");

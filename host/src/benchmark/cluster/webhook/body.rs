@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 /// An API server converts a whole list in one call.
 pub(super) const MAX_BODY_BYTES: usize = 64 << 20;
 const MAX_TOTAL_BYTES: usize = 4 * MAX_BODY_BYTES;
-/// The longest timeout of an admission webhook. A caller that stalls must not keep its share of the budget.
+/// The maximum timeout of an admission webhook. A stalled caller must not keep its share of the budget.
 const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// One permit per byte. Clones share the budget.

@@ -1,7 +1,7 @@
-//! Ends the programs of a run, and deletes their kubeconfig, if this process is killed.
+//! Terminates a run's programs and deletes their kubeconfig if this process is killed.
 //!
-//! `PR_SET_PDEATHSIG` would reach only direct children, and only on Linux. So a shell waits for the end of a pipe, which the
-//! kernel closes when this process dies.
+//! `PR_SET_PDEATHSIG` would reach only direct children, and only on Linux. Instead, a shell waits for EOF on a pipe,
+//! which the kernel closes when this process dies.
 
 use std::{
     io::{self, Write as _},
@@ -14,7 +14,7 @@ use nix::unistd::Pid;
 
 use super::GRACE;
 
-/// Reads process group ids until its input ends. `$1` is the kubeconfig, `$2` the seconds between TERM and KILL.
+/// Reads process group IDs until EOF. `$1` is the kubeconfig, `$2` the seconds between SIGTERM and SIGKILL.
 const SCRIPT: &str = r#"
 trap '' HUP INT TERM
 groups=
@@ -37,7 +37,7 @@ impl Watchdog {
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
-            // Survives a signal to the process group of the run.
+            // A separate process group lets the watchdog survive a signal to the run's group.
             .process_group(0)
             .spawn()
             .map(Self)
@@ -50,7 +50,7 @@ impl Watchdog {
 }
 
 impl Drop for Watchdog {
-    /// The run has ended its programs itself, and their ids may be in use again.
+    /// Kills the watchdog: the run has already terminated its programs, and their IDs may have been reused.
     fn drop(&mut self) {
         self.0.kill().ok();
         self.0.wait().ok();

@@ -1,4 +1,4 @@
-//! From flags and a measurement to what is deployed.
+//! Builds the launch spec from the flags and the measurement.
 
 use anyhow::{anyhow, bail};
 use clap::ValueEnum as _;
@@ -17,10 +17,11 @@ use crate::{
     process::exit::{Exit, Failed, OrExit as _},
 };
 
-/// Stands for private keys until the launch makes them.
+/// Placeholder for private keys until they are generated at launch.
 const PLACEHOLDER: &str = "made at the launch";
 
-/// Fills in the measurement's paths: those that it names, else those that its tolerances compare, else the pod network.
+/// Resolves the measurement's network paths: the configured paths, or else the paths that its tolerances compare, or
+/// else the pod network.
 pub(super) fn paths(
     measurement: &mut Measurement,
     host_network: bool,
@@ -49,7 +50,7 @@ pub(super) fn paths(
     Ok(paths)
 }
 
-/// Everything but nodes and keys.
+/// Builds the launch spec, without nodes and keys.
 pub(super) fn spec(
     args: &LaunchArgs,
     measurement: &Measurement,
@@ -105,7 +106,7 @@ pub(super) fn spec(
     })
 }
 
-/// Ports of all variants, each once. Istio reads the protocol from the beginning of a name.
+/// Returns the distinct ports of all variants. Istio detects the protocol from the prefix of the port name.
 fn ports(prepared: &Prepared) -> Vec<ToolPort> {
     let is_http = prepared.benchmark.contains("http");
     let mut ports: Vec<ToolPort> = Vec::new();
@@ -128,7 +129,7 @@ fn ports(prepared: &Prepared) -> Vec<ToolPort> {
     ports
 }
 
-/// Where both clients and servers are limited to some nodes, the other nodes need no workers.
+/// Drops the nodes that need no workers because both clients and servers are restricted to other nodes.
 pub(super) fn named_nodes(nodes: Vec<ChosenNode>, measurement: &Measurement) -> Vec<ChosenNode> {
     let pairs = &measurement.pairs;
     if pairs.client_nodes.is_empty() || pairs.server_nodes.is_empty() {
@@ -140,7 +141,7 @@ pub(super) fn named_nodes(nodes: Vec<ChosenNode>, measurement: &Measurement) -> 
     nodes.into_iter().filter(is_named).collect()
 }
 
-/// Checks that the planned workers have pairs to measure.
+/// Checks that the planned workers form at least one pair.
 pub(super) fn check_pairs(spec: &LaunchSpec, measurement: &Measurement) -> anyhow::Result<()> {
     let workers: Vec<WorkerInfo> = planned_workers(spec)
         .into_iter()
@@ -165,7 +166,7 @@ pub(super) fn check_pairs(spec: &LaunchSpec, measurement: &Measurement) -> anyho
     }
 }
 
-/// `KEY`, `KEY=VALUE`, either with `:EFFECT`, or `*`.
+/// Parses `KEY[=VALUE][:EFFECT]` or `*`.
 fn toleration(text: &str) -> anyhow::Result<Value> {
     if text == "*" {
         return Ok(json!({"operator": "Exists"}));

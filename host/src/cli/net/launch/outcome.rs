@@ -1,4 +1,4 @@
-//! What a launch tells: its progress, and what came back.
+//! Progress messages and results of `net launch`.
 
 use std::path::Path;
 
@@ -19,7 +19,7 @@ use crate::{
     },
 };
 
-/// An event of the launch as a line.
+/// Formats a launch event as a progress line.
 pub(super) fn news(event: &Event<'_>, spec: &LaunchSpec) -> String {
     match event {
         Event::Created { objects } => {
@@ -46,7 +46,7 @@ pub(super) fn news(event: &Event<'_>, spec: &LaunchSpec) -> String {
     }
 }
 
-/// Writes and judges the results, and says how the command ends.
+/// Writes and evaluates the results, and returns the exit code.
 pub(super) fn conclude(
     launched: Launched,
     spec: &LaunchSpec,
@@ -100,7 +100,7 @@ pub(super) fn conclude(
     }
 }
 
-/// How to get results that are still in the cluster.
+/// Returns instructions for fetching results that are still in the cluster.
 fn unread(spec: &LaunchSpec) -> String {
     let LaunchSpec { namespace, run, .. } = spec;
     let run = run.as_str();

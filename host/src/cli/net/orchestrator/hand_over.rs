@@ -1,4 +1,4 @@
-//! `--results-to`: progress and results go into ConfigMaps of the cluster that the orchestrator runs in.
+//! `--results-to`: publishes progress and results to ConfigMaps in the orchestrator's cluster.
 
 use kperf_load::Stop;
 use kperf_network::{NetworkRun, ResultsFile, RunEnd, TaskState};
@@ -15,7 +15,7 @@ use crate::{
     },
 };
 
-/// Hands over progress from now on.
+/// Starts publishing progress.
 pub(super) fn begin(
     place: &Place,
     allow_protected_context: bool,
@@ -27,20 +27,20 @@ pub(super) fn begin(
             flag("--results-to", place)
         );
     };
-    // The pod's service account, or $KUBECONFIG.
+    // Uses the pod's service account or $KUBECONFIG.
     let flags = TargetArgs {
         allow_protected_context,
         ..TargetArgs::default()
     };
     let resolved = target::resolve(&flags.choice().or_exit(Exit::Target)?)?;
     let cluster = resolved.cluster(waiter).or_exit(Exit::Target)?;
-    // Not the stop of the run: an interrupted run hands over what it has.
+    // Use a separate stop signal, so that an interrupted run still publishes its partial results.
     let store = ClusterStore::new(cluster, namespace, group, Stop::new());
     let _within = waiter.enter();
     Ok(ProgressPublisher::start(Store::Cluster(store)))
 }
 
-/// The end of a run, as `net launch` reads it from the ConfigMap.
+/// The final status of a run, which `net launch` reads from the ConfigMap.
 pub(super) struct End {
     state: MailState,
     pub(super) message: String,
@@ -63,7 +63,8 @@ impl End {
         }
     }
 
-    /// Results that are too large go without the outputs that their readings were taken from.
+    /// Publishes the status. If the results are too large, retries without the raw output of tasks that were parsed
+    /// successfully.
     pub(super) async fn hand_over(self, publisher: ProgressPublisher) -> Result<(), DeliverError> {
         let Self {
             state,

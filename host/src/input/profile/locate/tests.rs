@@ -113,7 +113,7 @@ fn a_text_that_would_grow_without_end_is_refused_where_it_does() {
     let refused = locate(&text).unwrap_err();
     assert!((15..25).contains(&refused.at.0), "{refused:?}");
     assert!(refused.why.contains("larger than 64 MiB"), "{refused:?}");
-    // One long text, copied often.
+    // One long string with many aliases.
     let text = format!("a: &a {}\nb: [{}]", "x".repeat(100_000), "*a,".repeat(1000));
     assert_eq!(locate(&text).unwrap_err().at.0, 2);
 }

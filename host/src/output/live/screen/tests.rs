@@ -47,7 +47,7 @@ fn a_picture_has_what_happened() {
     ] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
-    // Names of curves stand in the frame, where they fit and cover nothing.
+    // The legend is in the border, where it fits and covers no data.
     for (columns, rows) in [(80, 24), (200, 50)] {
         let mut terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
         terminal.draw(|frame| watched.draw(frame, &said)).unwrap();
@@ -59,7 +59,7 @@ fn a_picture_has_what_happened() {
             "{shown}"
         );
     }
-    // The smallest terminal is no reason to panic.
+    // A tiny terminal must not cause a panic.
     let mut terminal = Terminal::new(TestBackend::new(1, 1)).unwrap();
     terminal.draw(|frame| watched.draw(frame, &said)).unwrap();
 }

@@ -20,7 +20,7 @@ fn a_strangers_files_are_results_and_take_no_others_place() {
         let refused = allowance.file(folder, name).unwrap_err();
         assert_eq!(refused.code, "bad-name", "{name:?}");
     }
-    // The first.
+    // Only the first denial is recorded.
     assert!(allowance.refused().unwrap().contains("\"Makefile\""));
 }
 

@@ -1,8 +1,8 @@
-//! A URL as a place to send to, and what lies below it.
+//! A destination URL, and the paths below it.
 //!
-//! Input: the URL the user wrote; then paths that plugins write. Output: addresses that are the declared URL or
-//! below it, and nothing else: a path that climbs, however encoded, is denied. Only scheme, host and port are
-//! ever shown: the path of a webhook such as Slack's is its credential.
+//! The user declares the URL, and plugins supply paths. The resulting address is always the declared URL or below it:
+//! path traversal is denied in any encoding. Only scheme, host and port are ever printed, because the path of a webhook
+//! such as Slack's is a credential.
 
 use std::fmt;
 
@@ -15,17 +15,17 @@ use percent_encoding::percent_decode_str;
 use super::{SendError, redactor::Redactor};
 use crate::{https::Trust, output::sink::DestinationError};
 
-/// An `http://` or `https://` URL as a place to send to.
+/// An `http://` or `https://` destination.
 #[derive(Clone, PartialEq, Eq)]
 pub struct HttpDestination {
     pub(super) is_https: bool,
     /// Host and port, no credentials.
     authority: String,
-    /// Without a slash at its end; may be empty.
+    /// Has no trailing slash, and may be empty.
     path: String,
-    /// Stays with every request.
+    /// Added to every request.
     query: Option<String>,
-    /// Value of the header `authorization`.
+    /// Value of the `authorization` header.
     pub(super) authorization: Option<HeaderValue>,
 }
 
@@ -60,7 +60,7 @@ impl HttpDestination {
             Some((user_info, host_and_port)) => (Some(user_info), host_and_port),
             None => (None, authority.as_str()),
         };
-        // The parser of URLs takes anything for a port.
+        // The URL parser accepts any text as a port.
         let port = host_and_port
             .strip_prefix(authority.host())
             .unwrap_or_default();
@@ -92,7 +92,7 @@ impl HttpDestination {
         Redactor::new(&self.path, query, self.authorization.as_ref()).apply(receipt);
     }
 
-    /// Whose certificate its server has to show.
+    /// The CAs to trust for this destination.
     pub(super) fn trust(&self) -> Trust {
         if self.is_https {
             Trust::Machine(Vec::new())
@@ -101,7 +101,7 @@ impl HttpDestination {
         }
     }
 
-    /// The address of a delivery: the declared URL with the delivery's path below it.
+    /// Appends the path of a delivery to the declared URL.
     pub(super) fn uri(&self, path: &str) -> Result<Uri, SendError> {
         let (path, query) = match path.split_once('?') {
             Some((path, query)) => (path, Some(query)),
@@ -161,8 +161,9 @@ fn basic(user_info: &str) -> Result<HeaderValue, DestinationError> {
     Ok(value)
 }
 
-/// A path from `/` on that stays where it is: percent-encoded, no empty segment, no `.` or `..`, however encoded, and
-/// nothing that a server could read as a separator after decoding. (A server that decodes twice is on its own.)
+/// Checks that an absolute path cannot escape its prefix. The path must be percent-encoded. It must contain no empty
+/// segment, and no `.` or `..` segment in any encoding, including segments that only appear after a server decodes a
+/// separator. Servers that decode twice are not protected.
 ///
 /// The error does not quote the path, which may be a secret.
 fn check_path(path: &str) -> Result<(), &'static str> {
@@ -199,7 +200,7 @@ fn well_encoded(segment: &str) -> bool {
     })
 }
 
-/// What may stand in a path or query as it is.
+/// Returns whether the byte may appear unencoded in a path or query.
 fn is_url_byte(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() || b"-._~!$&'()*+,;=:@/?%".contains(&byte)
 }

@@ -1,4 +1,4 @@
-//! Denials as a table, and the client against a server on loopback.
+//! Table-driven tests of denied requests, and tests of the client against a loopback server.
 
 use std::sync::{
     Arc, Mutex,
@@ -173,7 +173,7 @@ fn methods_and_headers_are_checked() {
             "{name}"
         );
     }
-    // Without credentials in the URL a plugin may bring its own.
+    // If the URL has no credentials, a plugin may set its own.
     let mut own = delivery("PUT", "/a");
     own.headers.push(kperf_runtime::Label {
         key: "Authorization".to_owned(),
@@ -193,7 +193,7 @@ fn pauses_double_and_stay_within_their_half() {
     assert!(client.pause(u32::MAX) < Duration::from_secs(600));
 }
 
-/// What the server should do with one request.
+/// How the test server handles one request.
 #[derive(Clone, Copy)]
 enum Act {
     Answer(u16),
@@ -216,7 +216,7 @@ impl Drop for Server {
     }
 }
 
-/// Acts in order, the last one for all requests that follow.
+/// Starts a server that performs the actions in order, and repeats the last action for all later requests.
 async fn server(acts: &'static [Act]) -> Server {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
@@ -265,7 +265,7 @@ async fn server(acts: &'static [Act]) -> Server {
                         }
                     }
                 });
-                // A keep-alive connection would hide that the next act is meant for a new one.
+                // With keep-alive, an action that needs a new connection would not get one.
                 hyper::server::conn::http1::Builder::new()
                     .keep_alive(false)
                     .serve_connection(TokioIo::new(stream), service)
@@ -282,7 +282,7 @@ async fn server(acts: &'static [Act]) -> Server {
     }
 }
 
-/// No pause worth waiting for, deadlines out of the way.
+/// Limits with a negligible backoff and the default timeouts.
 fn quick() -> HttpLimits {
     HttpLimits {
         first_pause: Duration::from_micros(10),
@@ -455,7 +455,7 @@ async fn a_pause_that_does_not_fit_is_not_waited_for() {
 
 #[tokio::test]
 async fn a_dead_server_is_named_with_the_attempts_and_without_credentials() {
-    // Bound and closed again: nobody listens there.
+    // Bind a port and close it again, so that nothing listens on it.
     let port = TcpListener::bind("127.0.0.1:0")
         .await
         .unwrap()

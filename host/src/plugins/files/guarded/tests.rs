@@ -7,10 +7,10 @@ use kperf_cluster::target::secrets;
 use super::*;
 
 const TOKEN: &str = "t0k3n-in-a-stream";
-/// The text of a file before and behind a secret.
+/// Filler text around a secret.
 const LINE: &[u8] = b"GET /api/v1/namespaces/ns-0/pods?limit=500\n";
 
-/// What comes out of a file, to its end or to the error.
+/// Reads through the guard until the end of the file or an error.
 fn read(from: impl Read) -> (Vec<u8>, Result<usize>) {
     secrets::note("the token", TOKEN);
     let mut file = Guarded::new(from, "log");

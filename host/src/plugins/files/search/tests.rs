@@ -77,7 +77,7 @@ fn keys_and_tokens_are_found_whoever_they_belong_to() {
     }
 }
 
-/// As many as a run may have, in more than one part.
+/// Uses enough secrets to need more than one matcher.
 #[test]
 fn each_secret_is_called_by_its_name() {
     let secrets: Vec<String> = (10..30).map(|length| "x".repeat(length) + "!").collect();

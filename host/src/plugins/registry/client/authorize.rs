@@ -1,4 +1,4 @@
-//! Authorization at a registry: by the account itself, or by a token that another server gives for it.
+//! Registry authentication: basic auth, or a bearer token from a token server.
 //! <https://distribution.github.io/distribution/spec/auth/token/>
 
 use http::{HeaderMap, HeaderValue, Method, Uri, header};
@@ -12,7 +12,7 @@ use crate::{
 };
 
 impl Client {
-    /// The header for all further requests, by what the registry wants in `www-authenticate`.
+    /// Builds the `Authorization` header for all further requests from the registry's `WWW-Authenticate` challenge.
     pub(super) async fn authorize(
         &mut self,
         wanted: &str,
@@ -97,7 +97,7 @@ impl Client {
     }
 }
 
-/// `Bearer realm="https://…",service="…"` in its parts (RFC 9110, 11.6.1).
+/// Parses a challenge such as `Bearer realm="https://…",service="…"` (RFC 9110, 11.6.1).
 fn challenge(header: &str) -> (&str, Vec<(String, String)>) {
     let (scheme, mut rest) = header.trim().split_once(' ').unwrap_or((header.trim(), ""));
     let mut values = Vec::new();

@@ -1,4 +1,4 @@
-//! Requests to a registry and their answers, with redirects and an account where it wants one.
+//! Sends requests to a registry, following redirects and authenticating when challenged.
 
 use std::time::Duration;
 
@@ -10,13 +10,13 @@ use kperf_text::with_causes;
 use super::{Client, RegistryError};
 use crate::https::speaks_no_tls;
 
-/// For a request and its whole answer.
+/// Timeout for a request, including the whole response.
 const DEADLINE: Duration = Duration::from_secs(300);
 const MAX_REDIRECTS: u32 = 5;
 
 pub(super) struct Ask {
     pub(super) method: Method,
-    /// Absolute.
+    /// An absolute URL.
     pub(super) url: String,
     pub(super) headers: HeaderMap,
     pub(super) body: Bytes,
@@ -30,7 +30,7 @@ pub(super) struct Answer {
 }
 
 impl Client {
-    /// Asks about the repository, at the first of its addresses that answers.
+    /// Sends a request about the repository to the first base URL that responds.
     pub(super) async fn ask(
         &mut self,
         method: Method,
@@ -60,10 +60,10 @@ impl Client {
         }
     }
 
-    /// Asks, and once more with an account when the registry wants one.
+    /// Sends a request, and repeats it with credentials if the registry requires authentication.
     pub(super) async fn ask_at(&mut self, ask: Ask) -> Result<Answer, RegistryError> {
         let (answer, from) = self.send(&ask).await?;
-        // A server that the registry redirected to must not get the account.
+        // A server that the registry redirected to must not receive the credentials.
         if answer.status != StatusCode::UNAUTHORIZED || !self.is_own(&from) {
             return Ok(answer);
         }
@@ -75,7 +75,8 @@ impl Client {
         Ok(self.send(&ask).await?.0)
     }
 
-    /// Sends, follows redirects of GET and HEAD, and returns the URL that answered, too. Only the registry itself gets the account.
+    /// Sends a request, following redirects of GET and HEAD. Also returns the final URL. Only the registry itself
+    /// receives the credentials.
     async fn send(&self, ask: &Ask) -> Result<(Answer, String), RegistryError> {
         let may_follow = [Method::GET, Method::HEAD].contains(&ask.method);
         let mut url = ask.url.clone();
@@ -162,7 +163,7 @@ impl Client {
         }
     }
 
-    /// True if the URL leads to the registry itself.
+    /// Returns whether the URL points to the registry itself.
     pub(super) fn is_own(&self, url: &str) -> bool {
         let rest = |base: &String| {
             url.strip_prefix(base.as_str())

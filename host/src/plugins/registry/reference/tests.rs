@@ -14,7 +14,7 @@ fn references_are_read_as_other_tools_read_them() {
         ),
         ("oci://localhost:5000/a", "oci://localhost:5000/a:latest"),
         ("oci://[::1]:5000/a/b_c:V1", "oci://[::1]:5000/a/b_c:V1"),
-        // What a tag was later does not matter beside a digest.
+        // A digest takes precedence over a tag.
         (
             &format!("oci://x.org/a:1@{digest}"),
             &format!("oci://x.org/a@{digest}"),

@@ -55,7 +55,7 @@ fn a_file_is_read() {
     let window = Window::new(now - Duration::from_millis(41_500), now);
     assert_eq!(queries.expression(a, &window), "rate(x[42s])");
     assert_eq!(queries.expression(b, &window), "y[4s]");
-    // As perfscale-audit has it.
+    // The defaults match perfscale-audit.
     let plain = Queries::parse("queries: [{name: a, expr: up}]").unwrap();
     assert_eq!(
         (plain.scrape_interval, plain.settle),

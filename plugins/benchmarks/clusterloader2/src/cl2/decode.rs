@@ -1,34 +1,34 @@
-//! Reading a test config as ClusterLoader2 does: keys in any case, unknown ones ignored, but noted.
+//! Decodes a test config as ClusterLoader2 does: keys are case-insensitive. Unknown keys are ignored but recorded.
 
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
 use workload::manifest::documents;
 
-/// Paths of keys that nothing reads: `steps[2].phases[0].tuningset2`.
+/// Paths of unknown keys, such as `steps[2].phases[0].tuningset2`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct UnknownKeys(pub Vec<String>);
 
-/// The fields of one object, read by name in any case; [`Fields::finish`] notes those that were not read.
+/// The fields of one object, looked up case-insensitively. [`Fields::finish`] records unread fields as unknown keys.
 #[derive(Debug)]
 pub struct Fields<'a> {
     path: String,
     entries: Vec<(&'a str, &'a Value)>,
-    /// Keys that were asked for, found or not.
+    /// Keys that were looked up, whether present or not.
     asked: Vec<String>,
     /// Keys of nested objects that were not read.
     nested_unknown: UnknownKeys,
     is_params: bool,
 }
 
-/// A failure that names the place in the test config.
+/// Returns an invalid-config failure for the field at `path` in the test config.
 pub fn invalid(path: &str, message: impl std::fmt::Display) -> Failure {
     let shown = if path.is_empty() { "the root" } else { path };
     Failure::invalid_config("testConfig", format!("test config, {shown}: {message}"))
         .hint("path", path)
 }
 
-/// Adds the file to a failure, and the line in its rendered text.
+/// Prefixes a failure's message with the file name and the line number in the rendered text.
 pub fn placed(failure: Failure, file: &str, text: &str) -> Failure {
     // In messages, a step's name follows its number: `steps[0] (Start).measurements[0]`.
     let path = failure.find_hint("path").unwrap_or_default().to_owned();
@@ -53,7 +53,7 @@ fn kind_of(value: &Value) -> &'static str {
     }
 }
 
-/// Templates often leave out the quotes, so numbers and booleans are taken as text.
+/// Converts a scalar to a string. Numbers and booleans are accepted because templates often omit the quotes.
 fn text_of(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
@@ -64,7 +64,7 @@ fn text_of(value: &Value) -> Option<String> {
 }
 
 impl<'a> Fields<'a> {
-    /// `value` must be an object.
+    /// Fails unless `value` is an object.
     pub fn of(value: &'a Value, path: impl Into<String>) -> Result<Self, Failure> {
         let path = path.into();
         match value {
@@ -89,8 +89,9 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Parameters of a measurement, which ClusterLoader2 looks up in a map: keys must have their exact case, fractions are
-    /// cut off whole numbers, and a negative duration is over at once.
+    /// Wraps the parameters of a measurement. ClusterLoader2 looks them up in a map, so different rules apply: keys are
+    /// case-sensitive, fractions are truncated where an integer is expected, and a negative duration expires
+    /// immediately.
     pub fn of_params(map: &'a Map<String, Value>, path: impl Into<String>) -> Self {
         Self {
             is_params: true,
@@ -98,12 +99,13 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// Ends the rules of [`Self::of_params`], for parameters that ClusterLoader2 decodes like the rest of a test config.
+    /// Disables the rules of [`Self::from_params`], for parameters that ClusterLoader2 decodes like the rest of a test
+    /// config.
     pub fn decode_as_config(&mut self) {
         self.is_params = false;
     }
 
-    /// Path of a field, for messages.
+    /// Returns the full path of a field, for error messages.
     pub fn path_of(&self, key: &str) -> String {
         if self.path.is_empty() {
             key.to_owned()
@@ -112,7 +114,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// The exact spelling comes first, then any case.
+    /// Finds a key, preferring an exact match to a case-insensitive match.
     fn position(&self, key: &str) -> Option<usize> {
         let names = || self.entries.iter().map(|(name, _)| *name);
         let is_alike = |name: &str| !self.is_params && name.eq_ignore_ascii_case(key);
@@ -126,7 +128,7 @@ impl<'a> Fields<'a> {
         entry.is_some_and(|(_, value)| !value.is_null())
     }
 
-    /// Takes a field out by name; `null` counts as absent.
+    /// Removes a field and returns its value. `null` counts as absent.
     pub fn take(&mut self, key: &str) -> Option<&'a Value> {
         self.asked.push(key.to_owned());
         let at = self.position(key)?;
@@ -134,7 +136,7 @@ impl<'a> Fields<'a> {
         (!value.is_null()).then_some(value)
     }
 
-    /// The field, converted; `None` if absent.
+    /// Removes a field and converts its value. Returns `None` if the field is absent.
     fn converted<T>(
         &mut self,
         key: &str,
@@ -157,7 +159,7 @@ impl<'a> Fields<'a> {
         self.converted(key, "a string", text_of)
     }
 
-    /// A mandatory field, read by another method of this type.
+    /// Reads a required field with `read`, which is another method of this type.
     pub fn required<T>(
         &mut self,
         key: &str,
@@ -166,7 +168,7 @@ impl<'a> Fields<'a> {
         read(self, key)?.ok_or_else(|| invalid(&self.path_of(key), "is required"))
     }
 
-    /// A mandatory number above 0.
+    /// Reads a required number that must be greater than 0.
     pub fn above_zero<T: Copy + Default + PartialOrd>(
         &mut self,
         key: &str,
@@ -176,19 +178,19 @@ impl<'a> Fields<'a> {
         number.ok_or_else(|| invalid(&self.path_of(key), "is required, above 0"))
     }
 
-    /// Actions per second.
+    /// Reads a required rate, in actions per second.
     pub fn rate(&mut self, key: &str) -> Result<f64, Failure> {
         self.above_zero(key, Self::number)
     }
 
-    /// The YAML document in a string field; null if absent or empty.
+    /// Parses a string field as a YAML document. Returns null if the field is absent or empty.
     pub fn yaml(&mut self, key: &str) -> Result<Value, Failure> {
         let text = self.string(key)?.unwrap_or_default();
         let documents = documents(&text).map_err(|why| invalid(&self.path_of(key), why))?;
         Ok(documents.into_iter().next().unwrap_or_default())
     }
 
-    /// A mandatory string that is not empty.
+    /// Reads a required, non-empty string.
     pub fn required_string(&mut self, key: &str) -> Result<String, Failure> {
         match self.string(key)? {
             Some(text) if !text.is_empty() => Ok(text),
@@ -196,7 +198,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A whole number from 0. Templates that divide render 10 as `10.0`.
+    /// Reads a non-negative integer. Accepts `10.0`, which templates produce when they divide.
     pub fn count(&mut self, key: &str) -> Result<Option<u32>, Failure> {
         let is_params = self.is_params;
         self.converted(key, "a whole number from 0", |value| {
@@ -217,7 +219,7 @@ impl<'a> Fields<'a> {
         self.number_that(key, "a number", |_| true)
     }
 
-    /// A number from 0; 0 if absent.
+    /// Reads a non-negative number. Defaults to 0.
     pub fn positive_or_zero(&mut self, key: &str) -> Result<f64, Failure> {
         let number = self.number_that(key, "a number from 0", |number| number >= 0.0)?;
         Ok(number.unwrap_or(0.0))
@@ -238,8 +240,8 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// Marks the remaining fields as read, because they have no effect here. A key that differs from a key that was asked
-    /// for only in case is a mistake, and stays unread.
+    /// Marks the remaining fields as read, because they have no effect here. A key that differs from a requested key
+    /// only in case is a typo and remains unread.
     pub fn ignore_rest(&mut self) {
         self.entries
             .retain(|(name, _)| self.asked.iter().any(|key| key.eq_ignore_ascii_case(name)));
@@ -256,9 +258,10 @@ impl<'a> Fields<'a> {
         })
     }
 
-    /// A duration as Go writes it, in nanoseconds.
+    /// Reads a Go duration string and returns nanoseconds.
     pub fn duration_ns(&mut self, key: &str) -> Result<Option<u64>, Failure> {
-        // A negative duration among parameters is over at once. It becomes 1 ns, because a time limit of 0 can mean none.
+        // A negative duration in parameters expires immediately. It becomes 1 ns, because a timeout of 0 can mean no
+        // timeout.
         let if_negative = self.is_params.then_some(1);
         self.converted(
             key,
@@ -271,21 +274,21 @@ impl<'a> Fields<'a> {
         )
     }
 
-    /// An object; empty if absent.
+    /// Reads an object. Defaults to empty.
     pub fn object(&mut self, key: &str) -> Result<Map<String, Value>, Failure> {
         Ok(self
             .converted(key, "an object", |value| value.as_object().cloned())?
             .unwrap_or_default())
     }
 
-    /// Variables of a template; empty if absent.
+    /// Reads template variables. Defaults to empty.
     pub fn variables(&mut self, key: &str) -> Result<Map<String, Value>, Failure> {
         let mut variables = self.object(key)?;
         variables.values_mut().for_each(yaml::numbers_to_floats);
         Ok(variables)
     }
 
-    /// A list; empty if absent.
+    /// Reads a list. Defaults to empty.
     pub fn list(&mut self, key: &str) -> Result<&'a [Value], Failure> {
         match self.take(key) {
             None => Ok(&[]),
@@ -297,7 +300,7 @@ impl<'a> Fields<'a> {
         }
     }
 
-    /// A list of strings; empty if absent.
+    /// Reads a list of strings. Defaults to empty.
     pub fn strings(&mut self, key: &str) -> Result<Vec<String>, Failure> {
         let path = self.path_of(key);
         self.list(key)?
@@ -309,7 +312,7 @@ impl<'a> Fields<'a> {
             .collect()
     }
 
-    /// Finishes the fields of a nested object: [`Self::finish`] will add those that were not read.
+    /// Collects the unread fields of a nested object, which [`Self::finish`] then reports as unknown.
     pub fn finish_nested(&mut self, nested: Fields<'_>) {
         nested.finish(&mut self.nested_unknown);
     }

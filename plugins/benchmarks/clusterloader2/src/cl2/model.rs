@@ -1,4 +1,4 @@
-//! A test config, decoded and checked. What cannot be done is an error before anything is created.
+//! The decoded and validated test config. Invalid configs are rejected before any object is created.
 
 use kperf_sdk::Failure;
 use serde_json::{Map, Value};
@@ -7,16 +7,16 @@ use super::decode::{Fields, UnknownKeys, invalid};
 use super::tuning::{self, Tuning};
 use crate::measurements::Call;
 
-/// A test config before its modules are read.
+/// A test config whose modules have not been loaded yet.
 #[derive(Clone, Debug)]
 pub struct TestConfig {
     /// The test's name, which becomes part of file names.
     pub name: String,
     pub namespace: NamespaceConfig,
     pub tuning_sets: Vec<(String, Tuning)>,
-    /// Steps; the files of modules among them are not read yet.
+    /// The steps, including references to modules that are not loaded yet.
     pub steps: Vec<StepSource>,
-    /// Sentences about what ClusterLoader2 does and this run leaves out, without harm to the result.
+    /// Warnings about ClusterLoader2 features that this run skips without affecting the result.
     pub notes: Vec<String>,
 }
 
@@ -24,7 +24,7 @@ pub struct TestConfig {
 pub struct NamespaceConfig {
     /// Number of namespaces: `<prefix>-1` to `<prefix>-<number>`.
     pub number: u32,
-    /// Prefix of the namespaces; `test-` and six letters if absent.
+    /// Namespace name prefix. Defaults to `test-` followed by six characters.
     pub prefix: Option<String>,
     /// True if the namespaces may exist before the test.
     pub enable_existing: bool,
@@ -51,16 +51,16 @@ pub struct Step {
 
 #[derive(Clone, Debug)]
 pub enum Work {
-    /// Objects to create, patch or delete; all phases run at once.
+    /// Objects to create, patch or delete. All phases run concurrently.
     Phases(Vec<Phase>),
     Measurements(Vec<Call>),
 }
 
-/// Objects that shall exist in some namespaces.
+/// The desired objects in a set of namespaces.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Phase {
     pub namespaces: Namespaces,
-    /// Number of bundles that each namespace shall have.
+    /// Desired number of bundles in each namespace.
     pub replicas_per_namespace: u32,
     pub tuning_set: String,
     /// The objects of one bundle. The whole bundle is one action.
@@ -75,7 +75,7 @@ pub enum Namespaces {
     Range {
         min: u32,
         max: u32,
-        /// Prefix of the namespaces; the test's own if absent.
+        /// Namespace name prefix. Defaults to the test's prefix.
         basename: Option<String>,
     },
     List(Vec<String>),
@@ -84,7 +84,7 @@ pub enum Namespaces {
 /// One object of a bundle.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ObjectSpec {
-    /// Objects are `<basename>-<index>`.
+    /// Objects are named `<basename>-<index>`.
     pub basename: String,
     /// Relative to the test config's directory.
     pub template_path: String,
@@ -168,7 +168,7 @@ impl NamespaceConfig {
     ) -> Result<Self, Failure> {
         let mut fields = Fields::of(value, "namespace")?;
         let namespace = Self {
-            // 0 means 1, and with 1 the older key wins.
+            // 0 means 1. If the number is 1, the legacy key `automanagedNamespaces` takes precedence.
             number: match fields.count("number")? {
                 Some(number) if number > 1 => number,
                 _ => of_old.unwrap_or(1).max(1),
@@ -183,14 +183,14 @@ impl NamespaceConfig {
                     .to_owned(),
             );
         }
-        // Checked but not used: the host cleans up, with its own time limit.
+        // Validated but unused: the host does the cleanup, with its own timeout.
         fields.duration_ns("deleteNamespaceTimeout")?;
         fields.finish(unknown);
         Ok(namespace)
     }
 }
 
-/// Replaces steps with these names by null in a test config or module; returns the names that were found.
+/// Replaces the named steps of a test config or module with null. Returns the names that were found.
 pub fn leave_out(document: &mut Value, names: &[String]) -> Vec<String> {
     let field = |map: &Map<String, Value>, key: &str| {
         let mut keys = map.keys();
@@ -214,7 +214,7 @@ pub fn leave_out(document: &mut Value, names: &[String]) -> Vec<String> {
     left_out
 }
 
-/// Decodes a module's file, which has steps and nothing else.
+/// Decodes a module file, which contains only steps.
 pub fn decode_module(value: &Value, unknown: &mut UnknownKeys) -> Result<Vec<StepSource>, Failure> {
     let mut fields = Fields::of(value, "")?;
     let steps = decode_steps(&mut fields, unknown)?;
@@ -256,7 +256,7 @@ fn decode_step(
             let path = fields.string("path")?.unwrap_or_default();
             let params = fields.variables("params")?;
             fields.finish(unknown);
-            // Templates leave a module out by rendering an empty path.
+            // Templates disable a module by rendering an empty path.
             (!path.is_empty()).then_some((path, params))
         }
         None => None,
@@ -315,7 +315,7 @@ fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Resul
         }
         None => None,
     };
-    // An empty list is not the same as none: its phase does nothing.
+    // An empty list differs from an absent list: the phase then does nothing.
     let has_list = fields.has("namespaceList");
     let list = fields.strings("namespaceList")?;
     let namespaces = match (range, has_list) {
@@ -374,7 +374,7 @@ fn decode_object(
     Ok(object)
 }
 
-/// A label selector in the words of the API, as kubectl writes it.
+/// Converts a `LabelSelector` object to the string syntax that kubectl uses.
 fn label_selector(value: &Value, path: &str, unknown: &mut UnknownKeys) -> Result<String, Failure> {
     let mut fields = Fields::of(value, path)?;
     let mut terms: Vec<String> = fields

@@ -1,4 +1,4 @@
-//! Object templates: a manifest for every index.
+//! Object templates, which render manifests for each object index.
 
 use go_template::Template;
 use kperf_sdk::Failure;
@@ -42,7 +42,7 @@ impl ObjectTemplate {
         })
     }
 
-    /// Name of the objects without their index.
+    /// The object name without the index suffix.
     pub fn basename(&self) -> &str {
         &self.basename
     }
@@ -56,8 +56,8 @@ impl ObjectTemplate {
         format!("{}-{index}", self.basename)
     }
 
-    /// Renders the manifests of one index. `namespace` is empty for cluster-scoped objects. The name replaces
-    /// the template's own, as in ClusterLoader2. Variables without a value are added to `notes`.
+    /// Renders the manifests for one index. `namespace` is empty for cluster-scoped objects. As in ClusterLoader2, the
+    /// generated name overrides the name in the template. Undefined variables are reported in `notes`.
     pub fn manifests(
         &self,
         namespace: &str,
@@ -96,7 +96,7 @@ impl ObjectTemplate {
                 ),
             ));
         }
-        // ClusterLoader2 sends such a manifest as it is, and the API server refuses it.
+        // ClusterLoader2 sends such a manifest unchanged, and the API server rejects it.
         let written = manifest
             .pointer("/metadata/namespace")
             .and_then(Value::as_str);
@@ -150,8 +150,8 @@ pub fn merge_patch_of(manifest: &Value) -> Value {
     patch
 }
 
-/// Reads `apiVersion` and `kind` of every document without rendering the template: when objects are deleted, its
-/// variables may be missing.
+/// Reads `apiVersion` and `kind` of every document without rendering the template, because a phase that deletes objects
+/// may not define the template's variables.
 fn literal_kinds(text: &str) -> Vec<Kind> {
     let mut kinds = Vec::new();
     for document in text.split("\n---") {
@@ -167,7 +167,7 @@ fn literal_kinds(text: &str) -> Vec<Kind> {
         }
     }
     if kinds.is_empty() {
-        // A template in JSON may be a valid document once its placeholders are gone.
+        // A JSON template may be a valid document once its placeholders are removed.
         let documents = documents(&without_placeholders(text)).unwrap_or_default();
         kinds.extend(
             documents

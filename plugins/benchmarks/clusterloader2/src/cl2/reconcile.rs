@@ -1,11 +1,11 @@
-//! Compares how many objects exist with how many are wanted, and plans the actions.
+//! Compares the current and desired object counts and plans the actions that reconcile them.
 
 use std::collections::BTreeMap;
 
-/// Objects of one kind with one basename, which are counted together in each namespace.
+/// Identifies the objects with the same kind and basename, which are counted together in each namespace.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Identity {
-    /// Names of objects without their index.
+    /// The object name without the index suffix.
     pub basename: String,
     /// For example `Deployment`.
     pub kind: String,
@@ -13,7 +13,7 @@ pub struct Identity {
     pub group: String,
 }
 
-/// What to do with a bundle.
+/// The operation to apply to a bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Verb {
     /// Create every object of the bundle, in order.
@@ -35,7 +35,7 @@ impl Verb {
     }
 }
 
-/// What to do with one bundle: one action of a phase.
+/// One action of a phase: an operation on one bundle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Unit {
     /// Index of the namespace in the phase's list.
@@ -44,17 +44,17 @@ pub struct Unit {
     pub verb: Verb,
 }
 
-/// More actions in one phase are a mistake, or would not fit into a plugin's memory.
+/// Maximum number of actions in a phase. A larger number is a mistake or would not fit in the plugin's memory.
 pub const MAX_ACTIONS: u64 = 2_000_000;
 
-/// How many bundles there are, as far as the test knows.
+/// Tracks the number of bundles that the test believes to exist.
 #[derive(Clone, Debug, Default)]
 pub struct Reconciler {
     counts: BTreeMap<(String, Identity), u32>,
 }
 
 impl Reconciler {
-    /// Known number of objects; `None` if the test has not handled them yet.
+    /// Returns the recorded object count, or `None` if the test has not handled these objects yet.
     pub fn known(&self, namespace: &str, identity: &Identity) -> Option<u32> {
         self.counts
             .get(&(namespace.to_owned(), identity.clone()))
@@ -66,7 +66,7 @@ impl Reconciler {
             .insert((namespace.to_owned(), identity.clone()), count);
     }
 
-    /// Plans the actions that leave `replicas` bundles in each namespace, and updates the known numbers.
+    /// Plans the actions that result in `replicas` bundles in each namespace, and updates the recorded counts.
     pub fn plan(
         &mut self,
         namespaces: &[String],

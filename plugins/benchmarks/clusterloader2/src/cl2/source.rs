@@ -1,4 +1,4 @@
-//! Files of a test: read, rendered as Go templates, parsed as YAML.
+//! Reads the files of a test, renders them as Go templates and parses them as YAML.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -15,18 +15,18 @@ pub struct Sources {
     read: Arc<ReadFile>,
     directory: String,
     functions: Functions,
-    /// Variables that all templates get.
+    /// Variables available to all templates.
     pub variables: Map<String, Value>,
     pub skipped_steps: Vec<String>,
-    /// Requests a second at most; 0 = no limit. If absent, as many as ClusterLoader2's clients send.
+    /// Client rate limit in req/s; 0 means unlimited. Defaults to the limit of ClusterLoader2's clients.
     pub client_qps: Option<f64>,
     /// Names of the variables that the templates parsed so far use.
     read_variables: Arc<Mutex<BTreeSet<String>>>,
 }
 
 impl Sources {
-    /// `read` returns the text of a file, `seed` makes the templates' random functions repeatable, and paths are
-    /// relative to `directory`, which is empty or has no `/` at its end.
+    /// `read_file` returns the contents of a file. `seed` makes the random template functions reproducible. Paths are
+    /// relative to `directory`, which may be empty and must not end with `/`.
     pub fn new(
         read: Arc<ReadFile>,
         directory: &str,
@@ -52,8 +52,8 @@ impl Sources {
         registry.unwrap_or_default().to_owned()
     }
 
-    /// Requests a second at most. ClusterLoader2 has a client for each 100 nodes, and each sends 100 a second. Infinite for the
-    /// workload of users without a test config, which has no `Nodes`.
+    /// Returns the client rate limit in req/s. ClusterLoader2 uses one client per 100 nodes, each limited to 100 req/s.
+    /// The limit is infinite for the built-in workload, which does not define `Nodes`.
     pub fn client_rate(&self) -> f64 {
         let nodes = self.variables.get("Nodes").and_then(Value::as_f64);
         match (self.client_qps, nodes) {
@@ -87,8 +87,8 @@ impl Sources {
         Ok((template, text))
     }
 
-    /// Renders a file that holds one document, with additional variables. Returns the document, null if it is empty,
-    /// and its text. Variables without a value are added to `notes`.
+    /// Renders a single-document file with additional variables. Returns the document (null if empty) and the rendered
+    /// text. Undefined variables are reported in `notes`.
     pub fn document(
         &self,
         path: &str,
@@ -109,7 +109,7 @@ impl Sources {
     }
 }
 
-/// A warning if a key stands twice in a rendered template: like ClusterLoader2, we take the last one.
+/// Returns a warning if a rendered template has a duplicate key. As in ClusterLoader2, the last value is used.
 pub fn key_twice(template: &Template, text: &str) -> Option<String> {
     let twice = workload::key_twice(text)?;
     Some(format!(
@@ -118,7 +118,7 @@ pub fn key_twice(template: &Template, text: &str) -> Option<String> {
     ))
 }
 
-/// Renders a template. Returns its YAML documents without the empty ones, and the rendered text.
+/// Renders a template. Returns its non-empty YAML documents and the rendered text.
 pub fn render(
     template: &Template,
     variables: &Value,

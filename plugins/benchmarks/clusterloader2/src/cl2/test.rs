@@ -1,4 +1,4 @@
-//! A whole test, read and checked: modules flattened, templates parsed, references resolved.
+//! A loaded and validated test, with modules flattened, templates parsed and references resolved.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::source::Sources;
 use super::tuning::Tuning;
 use crate::measurements::Call;
 
-/// A test config that was read and checked.
+/// A loaded and validated test config.
 #[derive(Clone, Debug)]
 pub struct Test {
     pub name: String,
@@ -25,16 +25,16 @@ pub struct Test {
     pub namespaces: u32,
     /// True if the test's own namespaces may exist before the test.
     pub enable_existing_namespaces: bool,
-    /// True if the test asks to delete namespaces that earlier tests have left.
+    /// True if the test config requests deletion of leftover namespaces from earlier tests.
     pub delete_stale_namespaces: bool,
     /// Registry of the images that measurements use.
     pub image_registry: String,
-    /// Requests a second that the phases of a step may send; infinite = no limit.
+    /// Rate limit in req/s for the phases of a step. Infinite means unlimited.
     pub client_rate: f64,
     pub steps: Vec<TestStep>,
-    /// Hints for the user: keys without effect, and what is left out.
+    /// Warnings for the user about ignored keys and skipped features.
     pub notes: Vec<String>,
-    /// A sentence for each measurement that is left out; it begins with the method.
+    /// One message for each skipped measurement, starting with the method name.
     pub not_measured: BTreeSet<String>,
 }
 
@@ -47,7 +47,7 @@ pub struct TestStep {
 
 #[derive(Clone, Debug)]
 pub enum StepWork {
-    /// Phases, which run at the same time.
+    /// Phases, which run concurrently.
     Phases(Vec<TestPhase>),
     /// Measurements, which run one after another.
     Measurements(Vec<Call>),
@@ -57,9 +57,9 @@ pub enum StepWork {
 pub struct TestPhase {
     /// Namespaces of the objects; one empty name for cluster-scoped objects.
     pub namespaces: Vec<String>,
-    /// Number of bundles that each namespace shall have.
+    /// Desired number of bundles in each namespace.
     pub replicas_per_namespace: u32,
-    /// Name of the tuning set. Phases with the same one may share a rate.
+    /// Name of the tuning set. Phases with the same tuning set may share a rate limit.
     pub tuning_set: String,
     /// Decides when actions start.
     pub tuning: Tuning,
@@ -67,12 +67,12 @@ pub struct TestPhase {
     pub bundle: Vec<(ObjectTemplate, Option<String>)>,
 }
 
-/// Levels of modules within modules.
+/// Maximum nesting depth of modules.
 const MAX_MODULE_DEPTH: usize = 10;
 
 impl Test {
-    /// Reads the test config at `path`, relative to the directory of `sources`. `default_prefix` is the namespace
-    /// prefix for a config without one.
+    /// Loads the test config at `path`, relative to the directory of `sources`. `default_prefix` is used if the config
+    /// sets no namespace prefix.
     pub fn load(sources: &Sources, path: &str, default_prefix: &str) -> Result<Self, Failure> {
         let mut notes = Vec::new();
         let mut unknown = UnknownKeys::default();
@@ -164,7 +164,7 @@ impl Test {
         (1..=self.namespaces).map(|number| format!("{}-{number}", self.prefix))
     }
 
-    /// The test's own namespaces and those that its phases name, without duplicates.
+    /// Returns the test's own namespaces and the namespaces named by its phases, without duplicates.
     pub fn all_namespaces(&self) -> Vec<String> {
         let mut all: Vec<String> = self.own_namespaces().collect();
         let mut known: BTreeSet<String> = all.iter().cloned().collect();
@@ -221,8 +221,8 @@ impl TestPhase {
         let mut bundle = Vec::with_capacity(phase.bundle.len());
         for spec in phase.bundle {
             let template = ObjectTemplate::new(sources, &spec)?;
-            // Render now, to find mistakes before anything is created; two namespaces show if the template names a fixed
-            // one. A phase that only deletes renders nothing.
+            // Render now to detect errors before anything is created. Rendering for two namespaces reveals a hard-coded
+            // namespace. A phase that only deletes objects renders nothing.
             if phase.replicas_per_namespace > 0 {
                 for namespace in namespaces.iter().take(2) {
                     template.manifests(namespace, 0, notes)?;
@@ -232,7 +232,7 @@ impl TestPhase {
         }
         let actions = namespaces.len() as f64 * f64::from(phase.replicas_per_namespace);
         let limit = sources.client_rate();
-        // Twice as many may be sent at once.
+        // The burst is twice the rate limit.
         if sources.client_qps.is_none() && actions > 2.0 * limit && tuning.rate(actions) > limit {
             notes.push(format!(
                 "tuning set `{}`: {limit} requests a second are sent at most, as by ClusterLoader2's clients, 100 for each 100 \
@@ -249,7 +249,7 @@ impl TestPhase {
         })
     }
 
-    /// For each object of the bundle, the identity by which it is counted.
+    /// Returns the key under which each object of the bundle is counted.
     pub fn identities(&self) -> Vec<Identity> {
         let identity = |(template, _): &(ObjectTemplate, Option<String>)| {
             let kind = template.kinds().first();
@@ -273,7 +273,7 @@ fn prefixed(step: &str, failure: Failure) -> Failure {
     }
 }
 
-/// All steps of a test, with each module replaced by its steps.
+/// Collects all steps of a test, replacing each module with its steps.
 struct Flattened<'a> {
     sources: &'a Sources,
     steps: Vec<Step>,
@@ -297,7 +297,7 @@ impl Flattened<'_> {
                 return Err(invalid("module", message));
             }
             let (mut document, text) = self.sources.document(&path, &params, self.notes)?;
-            // A template may render to nothing, to leave out a module.
+            // A template may disable its module by rendering an empty document.
             if document.is_null() {
                 continue;
             }

@@ -1,7 +1,7 @@
-//! Tuning sets: when each action of a phase is to start.
+//! Tuning sets, which determine when each action of a phase starts.
 //!
-//! Input: a tuning and how many actions there are. Output: absolute times from the start of the step, computed from
-//! the action's number, so that nothing drifts (ClusterLoader2 sleeps between actions and falls behind its rate).
+//! Start times are offsets from the start of the step. They are computed from the action's index, so the rate does not
+//! drift. (ClusterLoader2 sleeps between actions and falls behind its rate.)
 
 use kperf_sdk::Failure;
 use kperf_sdk::random::Random;
@@ -9,30 +9,30 @@ use serde_json::Value;
 
 use super::decode::{Fields, UnknownKeys, invalid};
 
-/// When the actions of a tuning set start. Rates are actions per second.
+/// The pacing of a tuning set. Rates are in actions per second.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Tuning {
     Qps {
         qps: f64,
     },
-    /// Random gaps, all lengths between 0 and twice the mean being equally likely.
+    /// Random intervals, uniformly distributed between 0 and twice the mean.
     Randomized {
         average_qps: f64,
     },
     /// Bursts at regular intervals.
     Stepped {
         burst_size: u32,
-        /// From the start of one burst to the start of the next.
+        /// Time from the start of one burst to the start of the next.
         step_delay_ns: u64,
     },
     /// Evenly spaced within a time limit.
     TimeLimited {
-        /// All actions start within it.
+        /// All actions start within this duration.
         time_limit_ns: u64,
     },
-    /// Each action starts at a random moment within a time limit.
+    /// Each action starts at a random time within a time limit.
     RandomizedTimeLimited {
-        /// All actions start within it.
+        /// All actions start within this duration.
         time_limit_ns: u64,
     },
     /// Closed loop with a fixed number of workers.
@@ -45,7 +45,7 @@ pub enum Tuning {
         /// Maximum number of tokens in the bucket.
         burst: u32,
     },
-    /// Random gaps with an exponential distribution.
+    /// Exponentially distributed random intervals.
     Poisson {
         expected_per_second: f64,
     },
@@ -64,7 +64,7 @@ const KINDS: [&str; 8] = [
     "poissonLoad",
 ];
 
-/// Reads a tuning set: its name, and its one `…Load`.
+/// Decodes a tuning set, which has a name and exactly one `…Load` field.
 pub(super) fn read(
     value: &Value,
     path: &str,
@@ -97,7 +97,8 @@ pub(super) fn read(
 }
 
 impl Tuning {
-    /// Actions a second, of so many; infinite without a pace.
+    /// Returns the rate in actions per second for a phase with `actions` actions. An unpaced tuning has an infinite
+    /// rate.
     pub fn rate(&self, actions: f64) -> f64 {
         match *self {
             Self::Qps { qps } | Self::GlobalQps { qps, .. } => qps,
@@ -116,7 +117,8 @@ impl Tuning {
         }
     }
 
-    /// How long ClusterLoader2 still sleeps after it has started the last of so many actions. What follows waits for that.
+    /// Returns how long ClusterLoader2 sleeps after starting the last of `actions` actions. The next step waits for
+    /// this delay.
     pub fn rest_ns(&self, actions: usize) -> u64 {
         match *self {
             Self::Qps { qps } | Self::Randomized { average_qps: qps } => (NS_PER_SEC / qps) as u64,
@@ -153,7 +155,7 @@ impl Tuning {
             },
             _ => {
                 let time_limit_ns = fields.required("timeLimit", Fields::duration_ns)?;
-                // ClusterLoader2 refuses a limit of 0, although its own tests compute one for small clusters.
+                // ClusterLoader2 rejects a time limit of 0, although its own tests compute 0 for small clusters.
                 if time_limit_ns == 0 {
                     let path = fields.path_of("timeLimit");
                     notes.push(format!("{path} is 0: all actions start at once"));
@@ -167,9 +169,11 @@ impl Tuning {
     }
 }
 
-/// Start times in nanoseconds from the start of the step, in the order of the actions. Only the times of
-/// [`Tuning::RandomizedTimeLimited`] do not ascend. Empty for the two without a schedule:
-/// [`Tuning::ParallelismLimited`], and [`Tuning::GlobalQps`], whose times come from its [`TokenBucket`].
+/// Returns the start time of each action, in nanoseconds from the start of the step. The times are ascending except for
+/// [`Tuning::RandomizedTimeLimited`].
+///
+/// The result is empty for the two tunings without a schedule: [`Tuning::ParallelismLimited`], and
+/// [`Tuning::GlobalQps`], which is paced by a [`TokenBucket`].
 pub fn schedule(tuning: &Tuning, actions: usize, random: &mut Random) -> Vec<u64> {
     let mut gaps = |mut next_gap: Box<dyn FnMut(&mut Random) -> f64>| {
         let mut at_sec = 0.0;
@@ -212,12 +216,13 @@ pub fn schedule(tuning: &Tuning, actions: usize, random: &mut Random) -> Vec<u64
     }
 }
 
-/// Tokens that come at a rate. That of a [`Tuning::GlobalQps`] is kept over phases and steps, as in ClusterLoader2.
+/// A token bucket rate limiter. As in ClusterLoader2, the bucket of a [`Tuning::GlobalQps`] persists across phases and
+/// steps.
 #[derive(Clone, Debug, PartialEq)]
 pub struct TokenBucket {
     qps: f64,
     burst: f64,
-    /// Negative if tokens were taken in advance.
+    /// Negative if tokens were reserved in advance.
     tokens: f64,
     at_ns: u64,
 }
@@ -233,7 +238,8 @@ impl TokenBucket {
         }
     }
 
-    /// How long an action has to wait that is due at `now_ns`. It starts with its first token, and takes so many.
+    /// Reserves `tokens` tokens for an action scheduled at `now_ns`. Returns the delay until the first token is
+    /// available, which is when the action starts.
     pub fn take(&mut self, tokens: usize, now_ns: u64) -> u64 {
         let passed_sec = now_ns.saturating_sub(self.at_ns) as f64 / NS_PER_SEC;
         self.tokens = (self.tokens + passed_sec * self.qps).min(self.burst);

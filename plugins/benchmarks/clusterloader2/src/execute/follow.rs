@@ -1,4 +1,4 @@
-//! Trackers over the namespaces that a measurement looks at.
+//! Trackers for the namespaces that a measurement selects.
 
 use std::collections::BTreeSet;
 
@@ -6,15 +6,15 @@ use kperf_sdk::benchmark::prelude::*;
 
 use crate::measurements::Selector;
 
-/// Up to this number, each namespace gets its own watch. That needs no grant beyond the run's own namespaces, and shows
-/// only the test's objects.
+/// Up to this many namespaces are watched individually. Per-namespace watches need no grant beyond the run's own
+/// namespaces and see only the test's objects.
 const MAX_SINGLE_WATCHES: usize = 16;
 
-/// Where objects are looked for if a selector names no namespace.
+/// The namespaces to watch if a selector has no namespace.
 pub(crate) struct Namespaces {
     /// Namespaces of the test.
     pub(crate) names: Vec<String>,
-    /// True if all others of the cluster count, too, as far as the run may watch them.
+    /// True if all other namespaces are included too, provided that the run may watch them.
     has_others: bool,
 }
 
@@ -26,7 +26,7 @@ impl Namespaces {
         }
     }
 
-    /// All of the cluster; `names` alone if the run may not watch the others.
+    /// Selects all namespaces, falling back to `names` if the run may not watch the others.
     pub(crate) fn all_or(names: Vec<String>) -> Self {
         Self {
             names,
@@ -46,7 +46,7 @@ impl Namespaces {
 pub(crate) struct Followed {
     trackers: Vec<Tracker>,
     scopes: Vec<Scope>,
-    /// Namespaces that count if one watch covers the whole cluster.
+    /// If set, a cluster-wide watch is filtered to these namespaces.
     only: Option<BTreeSet<String>>,
 }
 
@@ -72,7 +72,7 @@ impl Followed {
                         only: (!has_others).then(|| namespaces.into_iter().collect()),
                     });
                 }
-                // Without the right to watch all namespaces, or with too many objects there, watch those of the test.
+                // Fall back to the test's namespaces if a cluster-wide watch is denied or has too many objects.
                 Err(failure) if matches!(&*failure.code, "denied" | "forbidden" | "too-large") => {
                     if has_others {
                         let why = failure.message;
@@ -96,7 +96,7 @@ impl Followed {
         })
     }
 
-    /// The watched scopes, for listing the same objects.
+    /// Returns the watched scopes, for listing the same objects.
     pub(crate) fn scopes(&self) -> &[Scope] {
         &self.scopes
     }
@@ -108,12 +108,12 @@ impl Followed {
             .is_none_or(|only| only.contains(namespace))
     }
 
-    /// Tracker options with the milestone that [`Self::for_each_present`] needs.
+    /// Returns tracker options with the deletion milestone that [`Self::for_each_present`] requires.
     pub(crate) fn present(name: &str, kind: Kind, scope: Scope) -> TrackerOptions {
         TrackerOptions::new(name, kind, scope).milestone(Milestone::new("deleted").on_deletion())
     }
 
-    /// True if an object that was followed with [`Self::present`] has been deleted.
+    /// True if an object tracked with [`Self::options_with_deletion`] has been deleted.
     pub(crate) fn is_deleted(object: &Tracked) -> bool {
         object
             .stamps
@@ -129,15 +129,15 @@ impl Followed {
         });
     }
 
-    /// Calls `each` for every object, deleted ones included.
+    /// Calls `visit` for every object, including deleted objects.
     pub(crate) fn for_each(&self, mut each: impl FnMut(&Tracked)) {
         let objects = self.trackers.iter().flat_map(workload::tracked::objects);
         let included = objects.filter(|object| self.includes(&object.namespace));
         included.for_each(|object| each(&object));
     }
 
-    /// Upper bound on the number of objects that reached a milestone: those outside the test's namespaces are counted,
-    /// too.
+    /// Returns an upper bound on the number of objects that reached a milestone. The count includes objects outside the
+    /// test's namespaces.
     pub(crate) fn reached(&self, milestone: &str) -> u64 {
         self.trackers
             .iter()
@@ -152,7 +152,7 @@ impl Followed {
         counts.map(|counts| counts.seen).sum()
     }
 
-    /// Gives late events a moment to arrive. Some objects may never reach the milestone.
+    /// Waits briefly for late watch events. Some objects may never reach the milestone.
     pub(crate) fn catch_up(&self, milestone: &str) -> Result<(), Failure> {
         workload::catch_up(self.trackers.iter().map(|tracker| (tracker, milestone, 0)))
     }
@@ -161,7 +161,7 @@ impl Followed {
         self.trackers.iter().for_each(Tracker::report_objects);
     }
 
-    /// Ends the watches. What they have seen can still be read.
+    /// Stops the watches. The tracked objects remain readable.
     pub(crate) fn stop(&self) {
         self.trackers.iter().for_each(Tracker::stop);
     }

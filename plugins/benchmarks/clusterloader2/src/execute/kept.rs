@@ -13,7 +13,7 @@ impl<T> Default for Kept<T> {
 }
 
 impl<T> Kept<T> {
-    /// Does nothing if the measurement has started already.
+    /// Initialises the state, unless the measurement has already started.
     pub(crate) fn start(
         &mut self,
         start: impl FnOnce() -> Result<T, Failure>,

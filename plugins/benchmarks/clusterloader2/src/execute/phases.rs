@@ -1,4 +1,4 @@
-//! Runs steps with phases: hands the planned actions to the host in bulks.
+//! Runs steps with phases by submitting the planned actions to the host as bulk operations.
 
 use std::iter::Peekable;
 
@@ -13,19 +13,19 @@ use crate::cl2::test::TestPhase;
 use crate::measurements::Started;
 use crate::plan::StepPlan;
 
-/// Actions handed to the host in one call.
+/// Maximum number of actions submitted to the host in one call.
 const CHUNK: usize = 50;
 
-/// Actions are handed over only so long before they are due: until then, measurements can look at the cluster.
+/// Actions are submitted at most this long before their scheduled time, so that measurements can poll in the meantime.
 const AHEAD_NS: u64 = 10_000_000_000;
 
-/// Pause while no action is due soon.
+/// Sleep interval while no action is within the lookahead.
 const PAUSE_MS: u64 = 200;
 
-/// The same without a pace, where an action begins as soon as it is handed over.
+/// Sleep interval for unpaced bulk operations, where an action starts as soon as it is submitted.
 const SHORT_PAUSE_MS: u64 = 20;
 
-/// A bulk, and the actions that it still has to get, each as phase, unit and time.
+/// A bulk operation and its unsubmitted actions, each as (phase index, action index, scheduled time).
 struct Stream<'a> {
     bulk: Bulk,
     left: Peekable<Box<dyn Iterator<Item = (u32, u32, u64)> + 'a>>,
@@ -50,8 +50,8 @@ impl<'a> Stream<'a> {
 }
 
 impl Steps<'_> {
-    /// Creates, patches and deletes the objects of a step. All paced phases form one bulk, because only a common
-    /// schedule starts each action in time. Each phase with a fixed number of workers has a bulk of its own.
+    /// Creates, patches and deletes the objects of a step. All paced phases share one bulk operation, because only a
+    /// common schedule starts every action on time. Each parallelism-limited phase has its own bulk operation.
     pub(super) fn phases(&mut self, name: &str, phases: &[TestPhase]) -> Result<(), Trouble> {
         look_up_unknown(&mut self.plan.reconciler, phases)?;
         let plan = self
@@ -90,7 +90,7 @@ impl Steps<'_> {
             ));
         }
         let pushed = self.push_all(name, phases, plan, &mut streams);
-        // Only finished bulks are in the report, so finish them after an interruption, too.
+        // Only finished bulk operations appear in the report, so finish them even after an interruption.
         let outcomes: Vec<_> = streams.iter().map(|stream| stream.bulk.finish()).collect();
         pushed?;
         let mut problems = Vec::new();
@@ -121,7 +121,7 @@ impl Steps<'_> {
         }
     }
 
-    /// Feeds all bulks in turn, so that none waits until another is done.
+    /// Submits actions to all bulk operations round-robin, so that none waits for another to finish.
     fn push_all(
         &mut self,
         name: &str,
@@ -132,7 +132,7 @@ impl Steps<'_> {
         let total = plan.actions() as u64;
         let mut pushed = 0;
         let start_ns = run::now_ns();
-        // Times count from the first action that a bulk gets, so it gets one at once.
+        // Scheduled times are relative to a bulk operation's first action, so submit one action to each immediately.
         let mut most = 1;
         loop {
             let passed_ns = run::now_ns() - start_ns;
@@ -182,7 +182,7 @@ impl Steps<'_> {
     }
 }
 
-/// Counts existing objects where a phase asks for it and the test has not handled such objects yet.
+/// Counts existing objects for bundles with `listUnknownObjectOptions` that the test has not handled yet.
 pub(crate) fn look_up_unknown(
     reconciler: &mut Reconciler,
     phases: &[TestPhase],
@@ -208,7 +208,7 @@ pub(crate) fn look_up_unknown(
     Ok(())
 }
 
-/// The requests of one bundle.
+/// Returns the API operations for one bundle action.
 fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> {
     let namespace = phase
         .namespaces
@@ -231,7 +231,7 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
                 operations.push(Operation::create(&manifest));
                 continue;
             }
-            // ClusterLoader2 computes its patch from what it reads.
+            // ClusterLoader2 gets the object first to compute its patch.
             let (kind, name) = (kind_of(&manifest), template.name(unit.index));
             operations.push(Operation::get(kind.clone(), namespace, &name));
             let patch = merge_patch_of(&manifest);
@@ -241,15 +241,15 @@ fn operations(phase: &TestPhase, unit: Unit) -> Result<Vec<Operation>, Failure> 
     Ok(operations)
 }
 
-/// A sentence if operations failed. As in ClusterLoader2, it is no error if an object to create exists already: a
-/// request that was retried may have created it.
+/// Returns an error message if operations failed. As in ClusterLoader2, `AlreadyExists` on create is not an error,
+/// because a retried request may have created the object.
 fn judge(outcome: &BulkOutcome) -> Option<String> {
     let existing = workload::changes::errors_of(outcome, "already-exists");
     let failed = outcome.failed.saturating_sub(existing);
     if failed == 0 {
         return None;
     }
-    // The messages about objects that exist already come last.
+    // The `AlreadyExists` messages come last.
     let messages: Vec<_> = outcome
         .messages
         .iter()

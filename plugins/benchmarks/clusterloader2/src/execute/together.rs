@@ -1,4 +1,4 @@
-//! Lets the measurements of one step go on at the same time: each runs until it waits, then the next one.
+//! A cooperative executor that runs the measurements of one step concurrently. Each task runs until it sleeps.
 
 use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
@@ -9,17 +9,17 @@ use kperf_sdk::Failure;
 use kperf_sdk::benchmark::run;
 use workload::ms;
 
-/// Longest pause between two rounds.
+/// Maximum sleep between two polling rounds.
 const ROUND_MS: u64 = 1_000;
 
 pub(super) type Task<'t, T> = Pin<Box<dyn Future<Output = T> + 't>>;
 
-/// When the measurements of a step go on.
+/// Schedules the measurements of a step.
 #[derive(Default)]
 pub(super) struct Turns {
-    /// The earliest end of a pause.
+    /// The earliest wake-up time of any sleeping task.
     next_ns: Cell<u64>,
-    /// Why the run is being stopped. All pauses then end with this failure, so that no measurement loses what it has seen.
+    /// Set when the run is being stopped. Every sleep then returns this failure, so that no measurement loses its data.
     stopped: RefCell<Option<Failure>>,
 }
 
@@ -39,7 +39,8 @@ impl Turns {
         .await
     }
 
-    /// Returns what the tasks return, in the order in which they end. `between` is called while all of them wait.
+    /// Runs all tasks and returns their results in completion order. `on_idle` is called whenever all tasks are
+    /// sleeping.
     pub(super) fn run_all<T>(
         &self,
         mut tasks: Vec<Task<'_, T>>,

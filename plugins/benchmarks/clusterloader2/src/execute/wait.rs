@@ -1,25 +1,25 @@
-//! Waiting for objects by looking again and again.
+//! Waits for objects by polling.
 
 use kperf_sdk::benchmark::run;
 
 use super::{Execution, Trouble};
 
-/// Shortest and longest pause between two looks. In between, the pause is a tenth of the time waited so far.
+/// Minimum and maximum poll interval. Within these bounds, the interval is a tenth of the elapsed time.
 const PAUSES_MS: (u64, u64) = (100, 500);
 
 /// Maximum number of names in a message.
 const MAX_NAMED: usize = 10;
 
-/// Progress of a wait that is not over.
+/// Progress of an unfinished wait.
 pub(crate) struct Left {
     pub(crate) done: u64,
     pub(crate) all: u64,
-    /// Explanation for the user if the time runs out.
+    /// The message for the user if the wait times out.
     pub(crate) why: String,
 }
 
 impl Left {
-    /// `names` are the objects that are missing of `all`; `None` if there are none.
+    /// Describes the pending objects `names` out of `total` objects. Returns `None` if no object is pending.
     pub(crate) fn of(names: &[String], all: u64, what: &str) -> Option<Self> {
         let left = names.len();
         let named = names.get(..left.min(MAX_NAMED))?.join("; ");
@@ -32,7 +32,7 @@ impl Left {
 }
 
 impl Execution<'_> {
-    /// Calls `look` until nothing is missing or the time is over. `look` learns which call is the last.
+    /// Calls `poll` until it reports nothing pending or the timeout expires. Its argument is true for the last call.
     pub(crate) async fn wait(
         &self,
         timeout_ns: u64,

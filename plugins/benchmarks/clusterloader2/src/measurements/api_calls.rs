@@ -1,4 +1,5 @@
-//! `APIResponsivenessPrometheus`: start and gather, by Prometheus if the user named one, else by the servers' own histograms.
+//! `APIResponsivenessPrometheus`: API call latency, from Prometheus if one is configured, otherwise from the API
+//! servers' histograms.
 
 pub mod histograms;
 
@@ -12,16 +13,16 @@ use crate::cl2::decode::Fields;
 use crate::execute::{Execution, Trouble};
 use crate::summaries;
 
-/// PromQL filter that leaves out watches and other streams.
+/// PromQL label matchers that exclude watches and other streaming requests.
 const FILTER: &str = r#"verb!="WATCH", subresource!~"log|exec|portforward|attach|proxy""#;
-/// PromQL conditions for requests that were as fast as Kubernetes promises. Prometheus 2 stores `le="1"` and Prometheus 3
-/// `le="1.0"`; a window that spans an upgrade has both.
+/// PromQL label matchers for requests that met the Kubernetes latency SLO. Prometheus 2 stores `le="1"` and Prometheus
+/// 3 stores `le="1.0"`; a window that spans an upgrade contains both.
 const FAST: [&str; 3] = [
     r#"verb!~"WATCH|LIST", subresource!="proxy", le=~"1|1[.]0""#,
     r#"scope!="cluster", verb="LIST", le=~"5|5[.]0""#,
     r#"scope="cluster", verb="LIST", le=~"30|30[.]0""#,
 ];
-/// Histograms of API servers since 1.26, since 1.23, and before, each with ClusterLoader2's recording rule.
+/// The API server latency histograms (since 1.26, since 1.23, and older), each with ClusterLoader2's recording rule.
 const HISTOGRAMS: [(&str, &str); 3] = [
     (
         "apiserver_request_sli_duration_seconds",
@@ -37,14 +38,14 @@ const HISTOGRAMS: [(&str, &str); 3] = [
     ),
 ];
 
-/// Histogram of the initial lists of watches.
+/// Histogram of the duration of a watch's initial list.
 const WATCH_LISTS: &str = "apiserver_watch_list_duration_seconds";
 
-/// Warning to the user before a run without a Prometheus.
+/// Warning shown before a run without Prometheus.
 pub(super) const OTHERWISE: &str = "APIResponsivenessPrometheus judges requests by the API servers' own histograms, over the whole time \
      as with useSimpleLatencyQuery; watch-lists are judged only with --prometheus URL";
 
-/// Maximum number of kinds of calls in a finding.
+/// Maximum number of API calls listed in a finding.
 const MAX_TOLD: usize = 5;
 
 #[derive(Clone, Debug)]
@@ -53,7 +54,7 @@ pub enum Task {
     Gather(Limits),
 }
 
-/// When the measurement started, and the servers' histograms then, or why they could not be read.
+/// The start time and the initial scrape of the API servers' histograms, or the scrape error.
 pub(crate) struct Started {
     start_ns: u64,
     reading: Result<servers::Reading, Failure>,
@@ -75,7 +76,7 @@ impl Task {
         execution: &mut Execution<'_>,
     ) -> Result<(), Trouble> {
         match self {
-            // A server without readable metrics does not end the test: `gather` decides what that means.
+            // Unreadable metrics do not stop the test here: `gather` handles the error.
             Self::Start => {
                 let started = Started {
                     start_ns: run::now_ns(),
@@ -161,13 +162,13 @@ impl Execution<'_> {
     }
 }
 
-/// Runs ClusterLoader2's own queries. Returns nothing if Prometheus has no data of an API server.
+/// Runs ClusterLoader2's queries. The result is empty if Prometheus has no API server data.
 fn by_prometheus(start_ns: u64, is_simple: bool) -> Result<Vec<Measured>, Trouble> {
     let window = window_since(start_ns);
     for (histogram, rule) in HISTOGRAMS {
         let mut all = ByPrometheus::default();
         if !is_simple {
-            // The rule looks back five minutes: leave out the first five, which would include time before the test.
+            // The rule has a five-minute window. Skip the first five minutes, which would include time before the test.
             let seconds = run::now_ns().saturating_sub(start_ns) / 1_000_000_000;
             let seconds = seconds.saturating_sub(300).max(60);
             for sample in ask(&format!(
@@ -180,7 +181,7 @@ fn by_prometheus(start_ns: u64, is_simple: bool) -> Result<Vec<Measured>, Troubl
                 );
             }
         }
-        // Without ClusterLoader2's recording rules, ask for the histogram itself.
+        // Without ClusterLoader2's recording rules, query the histogram directly.
         if all.is_empty() {
             for quantile in ["0.5", "0.9", "0.99"] {
                 let samples = ask(&format!(
@@ -225,7 +226,7 @@ fn watch_lists(all: &mut ByPrometheus, window: &str, is_simple: bool) -> Result<
         let samples = ask(&format!(
             "histogram_quantile({quantile}, sum(rate({WATCH_LISTS}_bucket[{window}])) by (resource, scope, le))"
         ))?;
-        // Without watch-lists in this time, a quantile is not a number.
+        // The quantile is NaN if the window contains no watch-lists.
         for sample in samples.iter().filter(|sample| sample.value.is_finite()) {
             all.latency(&call(sample), quantile, sample.value);
         }

@@ -1,4 +1,4 @@
-//! `APIAvailability`: asks while the test runs whether the API server is ready.
+//! `APIAvailability`: probes the API server's readiness while the test runs.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -8,7 +8,7 @@ use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, Trouble};
 use crate::summaries::{ApiAvailability, Availability};
 
-/// Warning to the user before the run.
+/// Warning shown before the run if the test config requests per-host probes.
 pub(super) const LEFT_OUT: &str = "APIAvailability is that of the address that the run uses: machines of the control plane are not asked \
      one by one";
 
@@ -17,7 +17,7 @@ pub enum Task {
     Start {
         every_ns: u64,
         least_percent: f64,
-        /// True if the test asks for each machine of the control plane.
+        /// True if the test config requests probes of each control plane host.
         wants_hosts: bool,
     },
     Pause(bool),
@@ -36,7 +36,7 @@ impl Task {
         let least_percent = fields.positive_or_zero("threshold")?;
         let mut wants = |key| Ok::<_, Failure>(fields.boolean(key)? == Some(true));
         let wants_hosts = wants("useHostInternalIPs")? | wants("useHostPublicIPs")?;
-        // The other fields are for probing each control plane machine, which needs pods that can execute commands.
+        // The remaining fields configure per-host probes, which require pods that can execute commands.
         fields.ignore_rest();
         Ok(match (verb, every_ns) {
             ("start", None) => {

@@ -1,4 +1,4 @@
-//! `ResourceClaimAllocationLatency`: how long resource claims wait for their devices.
+//! `ResourceClaimAllocationLatency`: the time until resource claims are allocated.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::execute::{self, Execution, Trouble};
 
 #[derive(Clone, Debug)]
 pub enum Task {
-    /// Follow claims and the pods that use them.
+    /// Start tracking claims and the pods that use them.
     Start {
         selector: Selector,
         thresholds: Thresholds,
@@ -85,7 +85,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     followed.pods.for_each(|pod| {
         pods.insert(pod.uid.clone(), pod.stamps.first().map_or(0, exact));
     });
-    // Moments of each claim: creation of the pod, creation of the claim, allocation.
+    // Timestamps of each claim: pod creation, claim creation, allocation.
     let (mut stamps, mut of_pods) = (Vec::new(), 0);
     followed.claims.for_each(|claim| {
         let owner = claim.captures.first().map(String::as_str);
@@ -119,7 +119,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     sorted.sort_unstable();
     let latencies = Latencies {
         transition: "claim_allocation",
-        // Some claims may be allocated too fast to be timed. Their times count as missing only if no claim has one.
+        // Some claims may be allocated too quickly to be timed. They count as missing only if no claim could be timed.
         missing: if sorted.is_empty() { missing } else { 0 },
         sorted,
         missing_at_most_ns: Vec::new(),

@@ -1,4 +1,4 @@
-//! `WaitForGenericK8sObjects`: objects of any kind, by their conditions.
+//! `WaitForGenericK8sObjects`: waits for objects of any kind to reach given conditions.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::tracked::capture;
@@ -12,19 +12,20 @@ pub struct Wanted {
     kind: Kind,
     place: Place,
     labels: String,
-    /// Conditions such as `Ready=True` that make an object count as done.
+    /// Conditions, such as `Ready=True`, that make an object count as successful.
     done: Vec<String>,
     failed: Vec<String>,
-    /// Minimum number of objects that must be done or failed; without conditions, that must exist.
+    /// Minimum number of objects that must be successful or failed. Without conditions, the minimum number that must
+    /// exist.
     least: u32,
     most_failed: u32,
     timeout_ns: u64,
 }
 
-/// Where objects count.
+/// The namespaces in which objects are counted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Place {
-    /// Only objects without a namespace.
+    /// Only cluster-scoped objects.
     Cluster,
     Everywhere,
     /// `<prefix>-<first>` to `<prefix>-<last>`.
@@ -69,7 +70,7 @@ impl Wanted {
             "" => version,
             group => format!("{group}/{version}"),
         };
-        // `refreshInterval` has no effect, because a watch follows the objects.
+        // `refreshInterval` has no effect because the objects are watched, not polled.
         fields.take("refreshInterval");
         Ok(Self {
             kind: Kind::new(api_version, fields.required_string("objectResource")?),
@@ -122,7 +123,7 @@ impl Wanted {
                     there += 1;
                     let is_wanted =
                         |one: &String| self.done.contains(one) || self.failed.contains(one);
-                    // The object's first condition that is in either list decides.
+                    // The first of the object's conditions that is in either list decides.
                     match of(object).find(is_wanted) {
                         Some(one) if self.done.contains(&one) => done += 1,
                         Some(_) => failed += 1,
@@ -153,7 +154,7 @@ impl Wanted {
     }
 }
 
-/// The conditions that a tracker has captured as its first field, written `Ready=True`.
+/// Returns the conditions in a tracked object's first capture, formatted as `Ready=True`.
 pub(super) fn of(object: &Tracked) -> impl Iterator<Item = String> {
     let conditions: Vec<Value> = serde_json::from_value(capture(object, 0)).unwrap_or_default();
     conditions.into_iter().map(|condition| {

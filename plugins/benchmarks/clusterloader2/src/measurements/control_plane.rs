@@ -1,4 +1,5 @@
-//! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that ask the control plane through the API server.
+//! `MetricsForE2E` and `SchedulingMetrics`, the parts of `TestMetrics` that scrape the control plane through the API
+//! server.
 
 mod exposition;
 
@@ -18,7 +19,7 @@ use crate::summaries::{LatencyMetric, SchedulingMetrics};
 
 const ROLE: &str = "node-role.kubernetes.io/control-plane";
 
-/// The only metrics of kubelets that ClusterLoader2 keeps.
+/// The only kubelet metrics that ClusterLoader2 reports.
 const OF_KUBELETS: [&str; 8] = [
     "kubelet_container_manager_latency_microseconds",
     "kubelet_docker_errors",
@@ -36,7 +37,7 @@ pub(super) struct Node {
     has_external_address: bool,
 }
 
-/// All nodes, by name. A watch has no limit on their size, as a list has.
+/// Returns all nodes, sorted by name. Uses a watch because, unlike a list, a watch has no size limit.
 pub(super) fn nodes() -> Result<Vec<Node>, Failure> {
     let everywhere = Namespaces::only(vec![String::new()]);
     let followed = Followed::start(&Selector::default(), &everywhere, |scope| {
@@ -59,8 +60,8 @@ pub(super) fn nodes() -> Result<Vec<Node>, Failure> {
     Ok(nodes)
 }
 
-/// Warns before the test of what needs a login. ClusterLoader2 logs in at the external addresses of the control plane's nodes,
-/// and leaves these parts out if there are none.
+/// Warns before the test about measurements that require SSH. ClusterLoader2 connects to the external addresses of the
+/// control plane nodes, and skips these measurements if there are no such addresses.
 pub(crate) fn note_login(test: &Test) {
     let can_log_in = |node: &Node| node.is_control_plane && node.has_external_address;
     if test.calls().any(|call| call.method == "TestMetrics")
@@ -73,7 +74,7 @@ pub(crate) fn note_login(test: &Test) {
     }
 }
 
-/// Reports why a part has no numbers. Fails only if the run is being stopped.
+/// Reports why `subject` is not measured. Returns an error only if the run was interrupted.
 pub(super) fn not_measured(what: &str, failure: Failure) -> Result<(), Failure> {
     if failure.code == "interrupted" {
         return Err(failure);
@@ -92,7 +93,8 @@ fn path_of(component: &str, port: u16, node: &str) -> String {
     format!("/api/v1/namespaces/kube-system/pods/https:{component}-{node}:{port}/proxy/metrics")
 }
 
-/// Reports all metrics of the API server, and those of scheduler and controllers if a node has the name of a master.
+/// Reports all API server metrics. Scheduler and controller manager metrics are included if a node is named like a
+/// master.
 pub(super) fn report_metrics(
     has_kubelets: bool,
     identifier: &str,
@@ -146,12 +148,14 @@ fn is_master(name: &str) -> bool {
     name.ends_with("master") || stem.is_some_and(|stem| stem.ends_with("master-"))
 }
 
-/// The histograms of all schedulers together: by name and extension point, how many took at most so many nanoseconds.
+/// The merged histograms of all schedulers. Maps metric name and extension point to cumulative counts by upper bound in
+/// nanoseconds.
 #[derive(Default)]
 pub(crate) struct Schedulers(BTreeMap<(&'static str, String), BTreeMap<u64, u64>>);
 
 impl Schedulers {
-    /// `None` if no node is one of the control plane: ClusterLoader2 then leaves the measurement out.
+    /// Scrapes all schedulers. Returns `None` if there is no control plane node; ClusterLoader2 then skips the
+    /// measurement.
     pub(super) fn now() -> Result<Option<Self>, Failure> {
         let mut all: Option<Self> = None;
         for node in nodes()?.iter().filter(|node| node.is_control_plane) {
@@ -201,7 +205,7 @@ impl Schedulers {
     }
 }
 
-/// `SchedulingMetrics` from its start on. Where the schedulers do not answer, the Prometheus of the user is asked.
+/// State of a started `SchedulingMetrics` measurement. Falls back to Prometheus if the schedulers cannot be scraped.
 pub(crate) struct Scheduling {
     start_ns: u64,
     before: Result<Option<Schedulers>, Failure>,
@@ -215,7 +219,7 @@ impl Scheduling {
         }
     }
 
-    /// Returns false if there are no numbers.
+    /// Returns false if no metrics are available.
     pub(super) fn gather(
         &self,
         identifier: &str,

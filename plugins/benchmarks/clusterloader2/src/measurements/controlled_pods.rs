@@ -1,4 +1,4 @@
-//! `WaitForControlledPodsRunning`: until controllers have their pods.
+//! `WaitForControlledPodsRunning`: waits until controllers have all their pods running.
 
 mod controller;
 mod owned_pods;
@@ -13,7 +13,8 @@ use crate::execute::{self, Execution, Left, Trouble};
 use controller::{CAPTURES, Controller, Tolerance, is_terminating};
 use owned_pods::{OwnedPods, Owner};
 
-/// True for the kinds of Kubernetes whose status counts their pods. An operator's kind may have one of these names, too.
+/// True for the built-in kinds whose status has pod counts. The group is checked because a custom resource may use the
+/// same kind name.
 fn has_pod_counts(kind: &Kind) -> bool {
     let group = kind
         .api_version
@@ -35,11 +36,11 @@ pub enum Task {
     Start {
         kind: Kind,
         selector: Selector,
-        /// Time limit of each controller, counted from the last change of its specification; 0 = none.
+        /// Timeout for each controller, counted from the last change of its spec; 0 means no timeout.
         timeout_ns: u64,
         tolerance: Tolerance,
     },
-    /// Time limit for the watch to show all objects that a list shows.
+    /// `sync_timeout_ns` is the timeout for the watch to catch up with a fresh list.
     Gather {
         sync_timeout_ns: u64,
     },
@@ -87,7 +88,7 @@ impl Task {
                 timeout_ns,
                 tolerance,
             } => {
-                // A repeated start changes the limits only.
+                // A repeated `start` only updates the timeout and the tolerance.
                 if let Some(followed) = kept.get_mut() {
                     followed.timeout_ns = *timeout_ns;
                     followed.tolerance = *tolerance;
@@ -137,7 +138,7 @@ impl Task {
     }
 }
 
-/// Controllers that are followed since `start`.
+/// Tracks controllers from `start` onwards.
 pub(crate) struct Followed {
     kind: Kind,
     objects: execute::Followed,
@@ -145,14 +146,14 @@ pub(crate) struct Followed {
     pods: Option<OwnedPods>,
     timeout_ns: u64,
     tolerance: Tolerance,
-    /// By the controller's uid.
+    /// Keyed by controller UID.
     waits: BTreeMap<String, Wait>,
     next_look_ns: u64,
-    /// Uids of deleted controllers whose pods are known to be gone.
+    /// UIDs of deleted controllers whose pods are known to be gone.
     without_pods: BTreeSet<String>,
 }
 
-/// A controller since the last change of its specification. Its time limit counts from there.
+/// The wait for one generation of a controller. The timeout counts from the spec change.
 struct Wait {
     generation: u64,
     until_ns: u64,
@@ -162,11 +163,11 @@ struct Wait {
 }
 
 enum State {
-    /// Says what is missing.
+    /// Holds a description of the missing pods.
     Waiting(String),
-    /// It had all its pods in time. What becomes of them later does not count.
+    /// The controller had all its pods in time. Later changes to the pods are ignored.
     Done,
-    /// Says what was missing in the end.
+    /// Holds a description of the pods that were missing at the deadline.
     TimedOut(String),
 }
 
@@ -175,7 +176,7 @@ struct Seen {
     namespace: String,
     name: String,
     uid: String,
-    /// 0 if it is there.
+    /// 0 if the controller has not been deleted.
     deleted_ns: u64,
     generation: u64,
     /// The values of [`CAPTURES`], or of [`owned_pods::OWNER_CAPTURES`] if pods are watched.
@@ -189,8 +190,8 @@ impl Seen {
 }
 
 impl Followed {
-    /// Looks while other steps go on, so that each time limit begins and ends when it should. This takes a twentieth of
-    /// the time at most.
+    /// Polls while other steps run, so that each timeout starts and expires on time. Polling takes at most 5% of the
+    /// time.
     pub(super) fn look_in_passing(&mut self) {
         if run::now_ns() >= self.next_look_ns {
             self.look();
@@ -206,7 +207,8 @@ impl Followed {
 
     fn look(&mut self) -> Vec<Seen> {
         let start_ns = run::now_ns();
-        // Controllers may have had their pods while nothing could look, as during `Exec`: limits stand still then.
+        // Controllers may have become ready while polling was blocked, for example during `Exec`. Extend the deadlines
+        // by that time.
         let unseen_ns = start_ns.saturating_sub(self.next_look_ns + 2 * SEC);
         for wait in self.waits.values_mut() {
             wait.until_ns = wait.until_ns.saturating_add(unseen_ns);
@@ -279,7 +281,8 @@ impl Followed {
         if let Some(pods) = &self.pods {
             return self.wait_for_orphans(pods, &seen, execution).await;
         }
-        // Servers say for some kinds only how many pods are terminating. With a tolerance, these may stay.
+        // Only some kinds report terminating pods in their status. If missing pods are tolerated, terminating pods may
+        // remain.
         if execution.shared.may_terminate.get() && self.tolerance.missing_pods == 0 {
             for object in seen.iter().filter(|object| object.deleted_ns == 0) {
                 let is_told = object.controller().terminating(&kind).is_some();
@@ -287,7 +290,7 @@ impl Followed {
                 let Some(wait) = wait.filter(|wait| !is_told && !wait.is_clean) else {
                     continue;
                 };
-                // Pods that were evicted since then need a moment to go.
+                // Pods that were evicted in the meantime need time to terminate.
                 let until_ns = wait.until_ns.max(run::now_ns() + MINUTE);
                 self.pods_are_gone(object, execution, until_ns).await?;
                 if let Some(wait) = self.waits.get_mut(&object.uid) {
@@ -296,7 +299,7 @@ impl Followed {
             }
         }
         for object in seen.iter().filter(|object| object.deleted_ns > 0) {
-            // If a new controller has the same name, its pods have the same labels, and stay.
+            // A new controller with the same name has pods with the same labels, and those pods do not go away.
             let has_successor = seen.iter().any(|other| {
                 other.deleted_ns == 0
                     && other.namespace == object.namespace
@@ -311,7 +314,7 @@ impl Followed {
         Ok(())
     }
 
-    /// Waits until the pods of deleted owners are gone or have ended.
+    /// Waits until the pods of deleted owners are deleted or have terminated.
     async fn wait_for_orphans(
         &self,
         pods: &OwnedPods,
@@ -357,13 +360,13 @@ impl Followed {
         seen
     }
 
-    /// Waits until the watch has seen every object of a new list, as it is there, so that no change is overlooked.
+    /// Waits until the watch has caught up with a fresh list, so that no change is missed.
     async fn sync(&self, execution: &Execution<'_>, timeout_ns: u64) -> Result<(), Trouble> {
         let mut listed = BTreeMap::new();
         for scope in self.objects.scopes() {
             let objects = match cluster::list(&self.kind, scope) {
                 Ok(objects) => objects,
-                // The list is too large to read: give the watch the time that it usually needs.
+                // The list is too large to read. Give the watch the time that it usually needs instead.
                 Err(failure) if failure.code == "too-large" => {
                     return Ok(execution.pause(2_000).await?);
                 }
@@ -405,7 +408,8 @@ impl Followed {
             .await
     }
 
-    /// Waits until no pod has the labels of a deleted controller, or until none of another controller is terminating.
+    /// For a deleted controller, waits until no pod matches its selector. Otherwise waits until none of its pods is
+    /// terminating.
     async fn pods_are_gone(
         &self,
         of: &Seen,
@@ -422,7 +426,8 @@ impl Followed {
         execution
             .wait(timeout_ns, |_| {
                 let pods = match cluster::list(&Kind::new("v1", "Pod"), &scope) {
-                    // There are too many pods to look at each; the controller's status says that enough are ready.
+                    // There are too many pods to check individually. The controller's status shows that enough are
+                    // ready.
                     Err(failure) if failure.code == "too-large" && !is_deleted => return Ok(None),
                     pods => pods?,
                 };

@@ -11,10 +11,10 @@ use crate::execute::{Execution, Trouble};
 #[derive(Clone, Debug)]
 pub struct Command {
     pub(crate) words: Vec<String>,
-    /// Time limit of one attempt.
+    /// Timeout of one attempt.
     timeout_ns: u64,
     attempts: u32,
-    /// Pause after a failed attempt.
+    /// Delay after a failed attempt.
     pause_ns: u64,
 }
 
@@ -35,7 +35,7 @@ impl Command {
 
     /// Runs the program until it succeeds or no attempts are left.
     pub(super) async fn run(&self, execution: &Execution<'_>) -> Result<(), Trouble> {
-        // A program holds up the other measurements of its step, so let them begin first.
+        // A running program blocks the other measurements of its step, so let them start first.
         execution.pause(1).await?;
         let shown = self.words.join(" ");
         let mut why = String::new();
@@ -57,8 +57,8 @@ impl Command {
     }
 }
 
-/// Waits for a program that has just started. Such a wait holds up everything else, and only it ends a program whose time
-/// is over, so the programs of a step are waited for in the order of their deadlines.
+/// Waits for a program that has just started. The wait blocks all other tasks and is the only place where a timed-out
+/// program is killed, so the programs of a step are awaited in deadline order.
 async fn wait(
     program: &run::Program,
     timeout_ns: u64,

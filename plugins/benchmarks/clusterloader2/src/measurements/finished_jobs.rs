@@ -1,4 +1,4 @@
-//! `WaitForFinishedJobs`.
+//! `WaitForFinishedJobs`: waits until all selected jobs have completed or failed.
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
@@ -9,7 +9,7 @@ use crate::execute::{Execution, Followed, Left, Trouble};
 
 #[derive(Clone, Debug)]
 pub enum Task {
-    /// Which jobs `gather` waits for.
+    /// Selects the jobs that `gather` waits for.
     Start(Selector),
     Gather {
         timeout_ns: u64,
@@ -34,7 +34,7 @@ impl Task {
             Self::Gather { timeout_ns } => *timeout_ns,
         };
         let selector = jobs.get()?;
-        // The watch may begin as late as now, because it shows existing jobs, too.
+        // The watch can start this late because it also returns existing jobs.
         let jobs = Followed::start(selector, &execution.shared.namespaces, |scope| {
             Followed::present("WaitForFinishedJobs", Kind::new("batch/v1", "Job"), scope)
                 .capture("/status/conditions")

@@ -10,7 +10,7 @@ use crate::execute::{Execution, Followed, Left, Trouble};
 #[derive(Clone, Debug)]
 pub enum Task {
     Start(Selector),
-    /// Time limit for the jobs to complete.
+    /// `timeout_ns` is the timeout for the jobs to complete.
     Gather {
         timeout_ns: u64,
     },
@@ -82,7 +82,7 @@ async fn gather(
     });
     let complete = complete.await;
     match complete {
-        // As in ClusterLoader2, incomplete jobs do not end the test: those that are complete are reported.
+        // As in ClusterLoader2, incomplete jobs do not stop the test. The completed jobs are reported.
         Err(Trouble::Step(why)) => {
             findings::warning("jobs-incomplete", &format!("{identifier}: {why}"));
         }

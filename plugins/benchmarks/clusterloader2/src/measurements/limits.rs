@@ -1,4 +1,4 @@
-//! Limits on the percentiles of a duration.
+//! Thresholds on latency percentiles.
 
 use kperf_formats::go_duration;
 use kperf_sdk::Failure;
@@ -6,17 +6,17 @@ use kperf_sdk::Failure;
 use super::pod_startup::moments::Latencies;
 use crate::cl2::decode::Fields;
 
-/// Limits as written in the test, in nanoseconds.
+/// Thresholds as written in the test config, in nanoseconds.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Thresholds {
-    /// Limit of percentiles without their own.
+    /// Threshold for percentiles that have no specific threshold.
     pub all_ns: Option<u64>,
     pub perc50_ns: Option<u64>,
     pub perc90_ns: Option<u64>,
     pub perc99_ns: Option<u64>,
 }
 
-/// Limits with all defaults filled in, in nanoseconds.
+/// Thresholds with all defaults applied, in nanoseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     pub perc50_ns: u64,
@@ -34,7 +34,7 @@ impl Thresholds {
         })
     }
 
-    /// Fills in `general_ns` where the test has no limit.
+    /// Applies `fallback_ns` to every percentile for which the test config sets no threshold.
     pub fn or(&self, general_ns: u64) -> Limits {
         let general_ns = self.all_ns.unwrap_or(general_ns);
         Limits {
@@ -54,8 +54,8 @@ impl Limits {
         ]
     }
 
-    /// A sentence for each percentile above its limit. If some objects have no known time, a limit counts as kept only
-    /// if it holds however long they took.
+    /// Returns a message for each failed percentile threshold. If some objects have no measured latency, a threshold
+    /// passes only if it would pass however long those objects took.
     pub(super) fn violations(&self, latencies: &Latencies) -> Vec<String> {
         let violation = |(percent, limit_ns): (usize, u64)| {
             let (ns, limit) = (

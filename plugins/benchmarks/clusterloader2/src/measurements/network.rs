@@ -1,6 +1,6 @@
-//! `NetworkPerformanceMetrics`: pairs of ClusterLoader2's worker pods send each other traffic.
+//! `NetworkPerformanceMetrics`: measures traffic between pairs of ClusterLoader2's worker pods.
 //!
-//! A `NetworkTestRequest` tells a pair what to do, and the client writes its numbers into the status.
+//! A `NetworkTestRequest` configures one pair, and the client writes its metrics to the request's status.
 
 use std::collections::BTreeMap;
 
@@ -18,10 +18,10 @@ const GROUP: &str = "clusterloader.io";
 const API_VERSION: &str = "clusterloader.io/v1alpha1";
 const KIND: &str = "NetworkTestRequest";
 const PLURAL: &str = "networktestrequests";
-/// All clients begin together, so long after the first request.
+/// All clients start together, this long after the first request is created.
 const DELAY_NS: u64 = 15 * SEC;
 
-/// By protocol: name, unit, and place among the numbers of a worker.
+/// The reported metrics: protocol, name, unit, and index in a worker's metrics array.
 const METRICS: [(&str, &str, &str, usize); 6] = [
     ("TCP", "Throughput", "kbytes/sec", 1),
     ("UDP", "Packet_Per_Second", "pps", 10),
@@ -208,7 +208,7 @@ fn text<'v>(object: &'v Value, path: &str) -> &'v str {
     text.unwrap_or_default()
 }
 
-/// Client and server, each time from the two nodes that have the most pods left.
+/// Forms client and server pairs, always from the two nodes with the most unpaired pods.
 fn pairs(pods: Vec<Value>) -> Vec<[Value; 2]> {
     let mut by_node: BTreeMap<String, Vec<Value>> = BTreeMap::new();
     for pod in pods {
@@ -226,7 +226,8 @@ fn pairs(pods: Vec<Value>) -> Vec<[Value; 2]> {
     std::iter::from_fn(next).collect()
 }
 
-/// Unlike ClusterLoader2's, these workers are no administrators of the cluster, and write no log to their node.
+/// Returns the manifests for the workers. Unlike ClusterLoader2's workers, they are not cluster admins and write no log
+/// files to their node.
 fn objects(workers: usize) -> [Value; 4] {
     let rbac = "rbac.authorization.k8s.io";
     let metadata = json!({"namespace": NAMESPACE, "name": "worker"});

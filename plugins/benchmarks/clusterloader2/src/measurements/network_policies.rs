@@ -1,7 +1,7 @@
 //! `NetworkPolicyEnforcement`: how long it takes until network policies take effect.
 //!
-//! Clients in the cluster try to reach pods, and Prometheus collects how long that took: tests read the times with
-//! `GenericPrometheusQuery`. Meanwhile more policies are created as load.
+//! Clients in the cluster try to reach target pods, and Prometheus collects the time until they succeed. Tests read
+//! these latencies with `GenericPrometheusQuery`. Meanwhile, additional policies are created as background load.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -19,11 +19,11 @@ pub enum Task {
 
 #[derive(Clone, Debug)]
 pub struct Setup {
-    /// Value of the label `net-pol-test` on the pods to reach.
+    /// Value of the label `net-pol-test` on the target pods.
     target: String,
     /// Namespace of the clients.
     namespace: String,
-    /// Create no policies, to get numbers to compare with.
+    /// Create no policies, to measure a baseline.
     is_baseline: bool,
     /// Value of the label `test-np` on the nodes of the clients.
     node: String,
@@ -35,7 +35,7 @@ pub struct Measurement {
     target_port: u32,
     most_targets: u32,
     metrics_port: u32,
-    /// Number of additional policies as load, and how many to create per second.
+    /// Number of additional policies that are created as load, at `load_rate` per second.
     load: u32,
     load_rate: u32,
     load_name: String,
@@ -43,7 +43,7 @@ pub struct Measurement {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TestType {
-    /// Time from the creation of a policy until it lets the clients through.
+    /// Time from the creation of a policy until it allows the clients' traffic.
     PolicyCreation,
     /// Time from the creation of a pod until the clients reach it.
     PodCreation,
@@ -151,7 +151,7 @@ impl Setup {
                 &self.target,
                 None,
             ));
-            // No pod has this label, so that the clients reach nothing until there is another policy.
+            // No pod has this label, so the clients reach nothing until another policy is created.
             objects.push(self.policy(
                 "deny-egress-to-target-policy-creation",
                 TestType::PolicyCreation,
@@ -191,7 +191,7 @@ impl Setup {
         ]
     }
 
-    /// Lets clients reach the API server, which the other policies would prevent.
+    /// Returns a policy that allows egress to the API server, which the other policies would block.
     fn lets_reach_the_server(&self) -> Result<Value, Failure> {
         let endpoints = cluster::get(&Kind::new("v1", "Endpoints"), "default", "kubernetes")?;
         let endpoints: Value = serde_json::from_str(&endpoints)?;
@@ -211,7 +211,7 @@ impl Setup {
         ))
     }
 
-    /// A policy that lets clients reach pods with the label `target`, in one namespace or in all.
+    /// Returns a policy that allows egress to pods whose `net-pol-test` label is `target`, in one namespace or in all.
     fn policy(&self, name: &str, test_type: TestType, target: &str, only: Option<&str>) -> Value {
         let namespaces = match only {
             Some(name) => json!({"matchLabels": {"kubernetes.io/metadata.name": name}}),
@@ -272,7 +272,7 @@ impl Measurement {
         let clients = self.wait_for_clients(setup, targets.len() as u64, execution);
         if let Err(trouble) = clients.await {
             match trouble {
-                // If some clients do not run, the others measure all the same.
+                // The running clients still measure if some clients fail to start.
                 Trouble::Step(why) => {
                     findings::warning("clients-missing", &format!("{identifier}: {why}"));
                 }
@@ -359,7 +359,7 @@ impl Measurement {
             .await
     }
 
-    /// Creates the measured policies, while the additional ones are created as load.
+    /// Creates the measured policies while the additional policies are created as load.
     fn create_policies(&self, setup: &Setup, targets: &[&str]) -> Result<(), Trouble> {
         let rate = self.load_rate.max(1);
         let options = BulkOptions::rate("create network policies", f64::from(rate)).burst(rate);
@@ -374,7 +374,7 @@ impl Measurement {
                 })
             })
             .collect();
-        // `push` waits while 1000 actions have not been started.
+        // `push` blocks while 1000 actions are pending.
         let (first, rest) = load.split_at(load.len().min(1000));
         bulk.push(first)?;
         for (number, target) in targets.iter().enumerate() {

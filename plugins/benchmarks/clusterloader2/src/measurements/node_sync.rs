@@ -1,4 +1,4 @@
-//! `LoadBalancerNodeSyncLatency`: how long load balancers take to follow when a node is taken out of them.
+//! `LoadBalancerNodeSyncLatency`: how long load balancers take to update after a node is excluded from them.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ pub enum Task {
     Gather,
 }
 
-/// The time of each load balancer that has one, by namespace and name.
+/// The sync latency of each load balancer, if known, by namespace and name.
 pub(crate) type Synced = BTreeMap<(String, String), Option<u64>>;
 
 impl Task {
@@ -33,7 +33,7 @@ impl Task {
         })
     }
 
-    /// The patch of the node that the task would choose now.
+    /// Returns a patch of the node that the task would select now.
     pub(crate) fn preview(&self) -> Option<Operation> {
         let Self::Measure { .. } = self else {
             return None;
@@ -79,7 +79,7 @@ async fn measure(
     let updates = Updates::follow(&selector.namespace)?;
     let node = candidate()?;
     let undo = format!("kubectl label node {node} {EXCLUDED}-");
-    // Said beforehand, as a run that is killed says nothing more.
+    // Warn in advance, because a run that is killed cannot report anything.
     let message = format!(
         "node {node} is taken out of all load balancers; if the run is ended meanwhile, use `{undo}`"
     );
@@ -119,10 +119,10 @@ async fn measure(
     measured
 }
 
-/// The events by which a cloud's controller says that a load balancer has followed the nodes.
+/// Watches the events that a cloud controller emits after it has updated a load balancer's nodes.
 struct Updates {
     events: Tracker,
-    /// Of the events that were there before. An event that recurs is not created anew: its count rises.
+    /// The `count` of each event that existed at the start. A recurring event is not recreated; its count increases.
     counts: Vec<Value>,
 }
 
@@ -136,7 +136,7 @@ impl Updates {
         Ok(Self { events, counts })
     }
 
-    /// Namespace and name of each updated Service, with the time; 0 if that is unknown.
+    /// Returns the namespace, name and update time of each Service updated since the start. The time is 0 if unknown.
     fn since_the_start(&self) -> impl Iterator<Item = ((String, String), u64)> {
         objects(&self.events).enumerate().filter_map(|(at, event)| {
             let seen_ns = match self.counts.get(at) {
@@ -163,7 +163,7 @@ fn load_balancers(selector: &Selector) -> Result<Synced, Failure> {
         .collect())
 }
 
-/// The first ready node that is in the load balancers.
+/// Returns the first ready node that is not excluded from load balancers.
 fn candidate() -> Result<String, Trouble> {
     let included = Scope::everywhere().labels(format!("!{EXCLUDED}"));
     let nodes = TrackerOptions::new("nodes", Kind::new("v1", "Node"), included);

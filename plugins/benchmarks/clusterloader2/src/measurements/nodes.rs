@@ -1,4 +1,4 @@
-//! `WaitForNodes`, and which nodes ClusterLoader2 counts.
+//! `WaitForNodes`, and ClusterLoader2's definition of a schedulable node.
 
 use kperf_sdk::Failure;
 use kperf_sdk::benchmark::cluster::Kind;
@@ -24,7 +24,7 @@ impl Wanted {
             most: fields.count("maxDesiredNodeCount")?.unwrap_or(u32::MAX),
             timeout_ns: fields.duration_ns("timeout")?.unwrap_or(30 * MINUTE),
         };
-        // `refreshInterval` has no effect, because a watch follows the nodes.
+        // `refreshInterval` has no effect because the nodes are watched, not polled.
         fields.take("refreshInterval");
         Ok(wanted)
     }
@@ -75,7 +75,7 @@ const KEEP_PODS_OFF: [&str; 10] = [
     "node.cloudprovider.kubernetes.io/shutdown",
 ];
 
-/// True if ClusterLoader2 counts a node with this `spec` and these `status.conditions`.
+/// True if ClusterLoader2 counts a node with this `spec` and these `status.conditions` as ready and schedulable.
 pub(crate) fn takes_pods(spec: &Value, conditions: &Value) -> bool {
     let text = |value: &Value, key: &str| {
         let text = value.get(key).and_then(Value::as_str);

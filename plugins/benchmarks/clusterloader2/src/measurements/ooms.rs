@@ -1,5 +1,4 @@
-//! `ClusterOOMsTracker`: processes that were killed because their node had no memory left, as node-problem-detector tells
-//! in Events.
+//! `ClusterOOMsTracker`: OOM-killed processes, as reported in Events by node-problem-detector.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -7,11 +6,11 @@ use super::{Selector, pod_startup::moments::unix_us};
 use crate::cl2::decode::Fields;
 use crate::execute::{Execution, Followed, Namespaces, Trouble};
 
-/// Processes that may be killed.
+/// Determines which OOM kills fail the test.
 #[derive(Clone, Debug)]
 pub struct Allowed {
     processes: Vec<String>,
-    /// True if others make the test fail.
+    /// True if an OOM kill of any other process fails the test.
     is_enforced: bool,
 }
 
@@ -34,12 +33,12 @@ struct Killed {
 struct Summary {
     failures: Vec<Killed>,
     ignored: Vec<Killed>,
-    /// Killed before the measurement.
+    /// OOM kills from before the measurement started.
     past: Vec<Killed>,
 }
 
 impl Allowed {
-    /// `None` if the test does not ask for it.
+    /// Returns `None` if the test config does not enable the tracker.
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Option<Self>, Failure> {
         let is_wanted = fields.boolean("clusterOOMsTrackerEnabled")?;
         let processes = fields.string("clusterOOMsIgnoredProcesses")?;
@@ -68,7 +67,8 @@ impl Allowed {
                 all.past.push(killed);
                 return;
             }
-            // From the tenth on, client-go puts similar Events into one, and replaces its message each time.
+            // From the tenth similar Event on, client-go aggregates them into one Event and replaces its message each
+            // time.
             let count = event.captures.get(COUNT_AT);
             let count: u64 = count.and_then(|count| count.parse().ok()).unwrap_or(1);
             if count > 1 {
@@ -115,7 +115,7 @@ impl Started {
     }
 }
 
-/// Fields that a tracker reads of each Event. Older Events have no `eventTime`.
+/// The fields that a tracker captures for each Event. Older Events have no `eventTime`.
 const CAPTURES: [&str; 5] = [
     "/involvedObject/name",
     "/message",
@@ -140,7 +140,7 @@ impl Killed {
     }
 }
 
-/// Number, name and memory of the process in a message of the kernel.
+/// Extracts the PID, process name and virtual memory size from a kernel OOM message.
 fn killed(message: &str) -> Option<(&str, &str, &str)> {
     let (_, rest) = message.split_once("Killed process ")?;
     let (pid, rest) = rest.split_once(" (")?;

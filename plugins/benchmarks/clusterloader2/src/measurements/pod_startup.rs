@@ -17,7 +17,7 @@ use super::{
 use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, Trouble};
 
-/// Maximum number of pods that a finding names.
+/// Maximum number of pods listed in a finding.
 const MAX_NAMED: usize = 10;
 
 #[derive(Clone, Debug)]
@@ -26,14 +26,14 @@ pub enum Task {
         selector: Selector,
         thresholds: Thresholds,
     },
-    /// Name of the scheduler whose Events tell when pods were scheduled.
+    /// `scheduler` names the scheduler whose Events provide the scheduling timestamps.
     Gather { scheduler: String },
 }
 
-/// Pods that are followed since `start`.
+/// The pods tracked since `start`.
 pub(crate) struct Followed {
     pods: execute::Followed,
-    /// When all pods had been listed that existed at the start.
+    /// When the tracker's initial list of pods was complete.
     listed_ns: u64,
     selector: Selector,
     limits: Limits,
@@ -88,8 +88,8 @@ impl Task {
 }
 
 fn tracker_options(identifier: &str, definition: Definition, scope: Scope) -> TrackerOptions {
-    // Milestones in the order of `moments::CREATE`, `SCHEDULE`, `RUN` and `SUCCEED`; captures in the order of `VOLUMES` and the
-    // other indices.
+    // The milestones are in the order of `timestamps::CREATE`, `SCHEDULE`, `RUN` and `SUCCEED`. The captures are in the
+    // order of `VOLUMES` and the other capture indices.
     let options = TrackerOptions::new(identifier, Kind::new("v1", "Pod"), scope)
         .milestone(Milestone::new("create").api_time("/metadata/creationTimestamp"))
         .milestone(
@@ -118,7 +118,7 @@ impl Execution<'_> {
             Definition::Api2024 => self.scheduled_at(&followed.selector, scheduler)?,
             Definition::Watch2026 => ScheduledAt::new(),
         };
-        // Taken out only now: if the run is interrupted earlier, these pods can still be reported.
+        // Take the state only now, so that the pods can still be reported if the run is interrupted earlier.
         let followed = self.started.pod_startup.take()?;
         self.measure_startup(identifier, &followed, &scheduled_at, true);
         Ok(())
@@ -131,7 +131,7 @@ impl Execution<'_> {
         }
     }
 
-    /// Limits are judged only if the pods had enough time to start.
+    /// Reports the startup latencies. `evaluate_thresholds` must be false unless the pods had enough time to start.
     fn measure_startup(
         &mut self,
         identifier: &str,
@@ -167,7 +167,7 @@ impl Execution<'_> {
         self.report(identifier, &startup, &followed.limits, is_judged);
     }
 
-    /// When the scheduler placed each pod, from its Events.
+    /// Reads the scheduling timestamp of each pod from the scheduler's Events.
     fn scheduled_at(&self, selector: &Selector, scheduler: &str) -> Result<ScheduledAt, Failure> {
         let of_pods = Selector {
             namespace: selector.namespace.clone(),
@@ -192,7 +192,7 @@ impl Execution<'_> {
                 return;
             }
             let time = |at: usize| unix_us(&text(at)?);
-            // Older Events have no time in microseconds, only in seconds.
+            // Older Events have only `firstTimestamp`, in whole seconds.
             if let (Some(pod), Some(at_us)) = (text(0), time(2).or_else(|| time(3))) {
                 scheduled_at.insert((event.namespace.clone(), pod), at_us);
             }
@@ -268,7 +268,7 @@ impl Execution<'_> {
         }
     }
 
-    /// Compares `pod_startup` with its limits, and names the slowest pods.
+    /// Evaluates the `pod_startup` thresholds and reports the slowest pods.
     fn check(
         &mut self,
         identifier: &str,
@@ -299,7 +299,7 @@ impl Execution<'_> {
     }
 }
 
-/// `98 pods, half of them started within 1.20s, 99 % within 2.50s, and 2 without a time`.
+/// Formats a summary such as `98 pods, startup latency p50 1.20s, p99 2.50s, 2 more not measured`.
 fn in_words(latencies: &Latencies) -> String {
     let (known, missing) = (latencies.sorted.len(), latencies.missing);
     match (known, missing) {
@@ -323,7 +323,7 @@ fn percentiles(latencies: &Latencies) -> String {
     format!("perc50: {}, perc90: {}, perc99: {}", of(50), of(90), of(99))
 }
 
-/// The slowest pods, in ClusterLoader2's words.
+/// Lists the slowest pods in the format of ClusterLoader2's log.
 fn worst(startup: &Startup, latencies: &Latencies) -> String {
     let worst = latencies.worst(MAX_NAMED);
     let named: Vec<String> = worst

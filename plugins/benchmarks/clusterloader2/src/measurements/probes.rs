@@ -1,7 +1,8 @@
-//! `InClusterNetworkLatency` and `DnsLookupLatency`: pods call each other or look up a name, and Prometheus collects
-//! how long that took.
+//! `InClusterNetworkLatency` and `DnsLookupLatency`: probe pods ping each other or resolve a DNS name, and Prometheus
+//! collects the latencies.
 //!
-//! Unlike ClusterLoader2's, these pods write no log to their node, so that they run under Pod Security, too.
+//! Unlike ClusterLoader2's probe pods, these pods write no log files to their node, so they also run under Pod Security
+//! admission.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -22,7 +23,7 @@ pub enum Task {
     },
     Gather {
         probe: Probe,
-        /// Limit of all percentiles; 0 = none.
+        /// Threshold for all percentiles; 0 means no threshold.
         threshold_ns: u64,
     },
 }
@@ -55,7 +56,7 @@ impl Probe {
         }
     }
 
-    /// Names of the Deployments, with the arguments of their pods.
+    /// Returns the name and container arguments of each Deployment.
     fn deployments(self, pause_ns: u64) -> Vec<(&'static str, Vec<String>)> {
         let words = |words: &[&str]| words.iter().map(|&word| word.to_owned()).collect();
         let pause = format!("--ping-sleep-duration={}", go_duration::text(pause_ns));
@@ -230,7 +231,7 @@ fn monitor(name: &str) -> Value {
     })
 }
 
-/// The Prometheus of kube-prometheus can see a namespace only with a role in it.
+/// Returns the Role and RoleBinding that kube-prometheus needs to discover targets in the namespace.
 fn rights_of_prometheus() -> [Value; 2] {
     let metadata = json!({"namespace": NAMESPACE, "name": "prometheus-k8s"});
     let group = "rbac.authorization.k8s.io";

@@ -1,4 +1,4 @@
-//! Measurements that ask a Prometheus about the time between `start` and `gather`.
+//! Measurements that query Prometheus for the period between `start` and `gather`.
 
 mod endpoint_groups;
 mod latency;
@@ -27,18 +27,18 @@ pub enum Task {
         method: String,
         /// For methods that take their parameters at `gather`.
         question: Question,
-        /// True if a missed limit makes the test fail.
+        /// True if a failed threshold fails the test.
         is_enforced: bool,
     },
 }
 
 #[derive(Clone, Debug)]
 pub enum Question {
-    /// The queries are given to `start`; `None` in `gather`.
+    /// The queries are parameters of `start`, so this is `None` for `gather`.
     Queries(Option<Queries>),
     Restarts(AllowedRestarts),
     Scheduler,
-    /// In its best minute, the scheduler must have placed at least so many pods a second.
+    /// The scheduler's peak one-minute throughput must be at least `min_throughput` pods per second.
     Throughput {
         least: f64,
     },
@@ -79,12 +79,13 @@ impl Question {
             "WindowsResourceUsagePrometheus" => Self::Windows,
             _ => Self::Latency(Latency::read(method, fields)?),
         };
-        // Fields that choose a Prometheus have no effect: the user names the only one.
+        // Fields that select a Prometheus server have no effect: the user configures the only server.
         fields.ignore_rest();
         Ok(question)
     }
 
-    /// Reports the answer, and returns a sentence for each missed limit; `None` if nothing was measured.
+    /// Runs the queries and reports the results. Returns a message for each failed threshold, or `None` if nothing was
+    /// measured.
     fn ask(
         &self,
         method: &str,
@@ -118,7 +119,7 @@ impl Task {
     ) -> Result<Option<Self>, Failure> {
         let is_enforced = fields.boolean("enableViolations")?.unwrap_or(false)
             && (method != "ContainerRestarts" || fields.boolean("failureEnabled")?.unwrap_or(true))
-            // ClusterLoader2 has no threshold for this method, so a missed one only warns.
+            // ClusterLoader2 has no threshold for this method, so a failed threshold is only a warning.
             && method != "MetricsServerPrometheus";
         let question = Question::read(method, verb, fields)?;
         Ok(match verb {
@@ -187,7 +188,7 @@ impl Task {
 }
 
 impl Execution<'_> {
-    /// True if the user named a Prometheus.
+    /// True if the user configured a Prometheus server.
     pub(super) fn has_prometheus(&self) -> Result<bool, Failure> {
         match self.shared.has_prometheus.get() {
             Some(is_named) => Ok(*is_named),
@@ -200,12 +201,12 @@ fn is_named() -> Result<bool, Failure> {
     match prometheus::query("vector(1)") {
         Err(failure) if failure.code == "not-found" => Ok(false),
         Err(failure) if failure.code == "interrupted" => Err(failure),
-        // Other failures are reported when a measurement asks.
+        // Other failures are reported when a measurement runs its query.
         _ => Ok(true),
     }
 }
 
-/// Warns before the test about what is not measured without a Prometheus.
+/// Warns before the test about measurements that are skipped or differ without Prometheus.
 pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
     let mut asked: Vec<String> = test
         .calls()
@@ -229,13 +230,13 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
     Ok(())
 }
 
-/// ClusterLoader2 passes a measurement of which Prometheus has no data, so this is only a warning.
+/// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_without_data(summary: &str) {
     let message = format!("{summary} is not measured: Prometheus has no data of it");
     findings::warning("not-measured", &message);
 }
 
-/// If Prometheus fails, the step fails, and the run goes on.
+/// Runs an instant query. A Prometheus error fails the step, but the run continues.
 pub(super) fn ask(expression: &str) -> Result<Vec<Sample>, Trouble> {
     prometheus::query(expression).map_err(|failure| match &*failure.code {
         "interrupted" => Trouble::Run(failure),
@@ -250,7 +251,7 @@ pub(super) fn window_since(start_ns: u64) -> String {
     format!("{}s", seconds.max(1))
 }
 
-/// The value of a label; empty if there is none.
+/// Returns the value of a label, or an empty string if the sample has no such label.
 pub(super) fn value_of(sample: &Sample, label: &str) -> String {
     let mut labels = sample.labels.iter();
     let found = labels.find(|known| known.key == label);

@@ -1,4 +1,4 @@
-//! `WaitForRunningPods`.
+//! `WaitForRunningPods`: waits until an exact number of pods are running and ready.
 
 mod states;
 
@@ -16,16 +16,16 @@ use crate::execute::{Execution, Followed, Left, Trouble};
 #[derive(Clone, Debug)]
 pub struct Wanted {
     selector: Selector,
-    /// Exact number of pods that must run and be ready.
+    /// Exact number of pods that must be running and ready.
     desired: u32,
     timeout_ns: u64,
-    /// True if the test ends when the pods are not ready in time.
+    /// True if a timeout stops the test.
     is_fatal: bool,
 }
 
 impl Wanted {
     pub(super) fn read(fields: &mut Fields<'_>) -> Result<Self, Failure> {
-        // `refreshInterval` has no effect, because a watch follows the pods.
+        // `refreshInterval` has no effect because the pods are watched, not polled.
         fields.take("refreshInterval");
         Ok(Self {
             selector: Selector::read(fields)?,

@@ -1,4 +1,4 @@
-//! `SchedulingThroughput`: by how many a second the number of scheduled pods grows.
+//! `SchedulingThroughput`: the growth of the number of scheduled pods per second.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::label;
@@ -15,7 +15,7 @@ pub enum Task {
         selector: Selector,
         interval_ns: u64,
     },
-    /// In the best interval, at least `threshold` pods a second must be scheduled.
+    /// The peak interval must have a throughput of at least `threshold` pods per second.
     Gather { threshold: f64, is_enforced: bool },
 }
 
@@ -148,11 +148,11 @@ fn gather(
     Ok(())
 }
 
-/// Growth a second in each whole interval, ascending. `changes` are those of the number of scheduled pods, with their times;
-/// pods that were there at the start count in the first interval.
+/// Returns the throughput per second of each complete interval, in ascending order. `changes` are timestamped changes
+/// of the number of scheduled pods. Pods that existed at the start count in the first interval.
 ///
-/// ClusterLoader2's waits last up to 5 s longer than ours, in which it finishes another interval. So the unfinished last
-/// interval counts if a wait ended in it, at `waited_ns`, and pods were added.
+/// ClusterLoader2's waits last up to 5 s longer than this plugin's, which lets it complete another interval. The
+/// incomplete last interval therefore counts if a wait ended in it, at `wait_end_ns`, and pods were added.
 fn rates(changes: &[(u64, i32)], length_ns: u64, waited_ns: u64, interval_ns: u64) -> Vec<f64> {
     let whole = length_ns / interval_ns;
     let mut counts = vec![0; whole as usize + 1];
@@ -171,7 +171,7 @@ fn rates(changes: &[(u64, i32)], length_ns: u64, waited_ns: u64, interval_ns: u6
     rates
 }
 
-/// Percentile by nearest rank, as in ClusterLoader2; 0 without values.
+/// Returns the nearest-rank percentile, as in ClusterLoader2, or 0 if there are no values.
 fn nearest_rank(sorted: &[f64], percent: usize) -> f64 {
     let rank = (sorted.len() * percent).div_ceil(100);
     sorted.get(rank.saturating_sub(1)).copied().unwrap_or(0.0)

@@ -1,4 +1,4 @@
-//! `ServiceCreationLatency`: how long services and ingresses take to get an address, to answer, and to go.
+//! `ServiceCreationLatency`: the time until services and ingresses get an address, become reachable, and are deleted.
 
 mod callers;
 
@@ -10,20 +10,20 @@ use super::{MINUTE, Selector, times};
 use crate::cl2::decode::Fields;
 use crate::execute::{self, Execution, Left, Trouble};
 
-/// Indices of the milestones, and of the first answer.
+/// Indices of the milestones, followed by the index of the first successful probe.
 const CREATE: usize = 0;
 const ASSIGNED: usize = 1;
 const DELETING: usize = 2;
 const GONE: usize = 3;
 const AVAILABLE: usize = 4;
 
-/// Places of the values that the tracker captures.
+/// Indices of the captured values.
 const TYPE: usize = 0;
 const CLUSTER_IPS: usize = 1;
 const FIRST_PORT: usize = 2;
 const INGRESSES: usize = 3;
 
-/// ClusterLoader2's names for the types. Those from `loadbalancer` on get their address later.
+/// ClusterLoader2's names for the service types. Load balancers and ingresses get their address asynchronously.
 const TYPES: [&str; 4] = ["clusterip", "nodeport", "loadbalancer", "ingress"];
 
 const TRANSITIONS: [(&str, usize, usize); 4] = [
@@ -40,18 +40,18 @@ pub enum Task {
         has_ingresses: bool,
         timeout_ns: u64,
     },
-    /// Wait until all answer.
+    /// Wait until all services are reachable.
     WaitForReady,
-    /// Wait until all are gone.
+    /// Wait until all services are deleted.
     WaitForDeletion,
     Gather,
 }
 
-/// Services, and Ingresses if asked for.
+/// Tracks Services and, if requested, Ingresses.
 pub(crate) struct Followed {
     services: execute::Followed,
     ingresses: Option<execute::Followed>,
-    /// `None` if the cluster's pods execute no commands.
+    /// `None` if commands cannot be executed in the cluster's pods.
     callers: Option<Callers>,
     timeout_ns: u64,
 }
@@ -126,7 +126,7 @@ fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
 }
 
 impl Followed {
-    /// Calls `each` with ClusterLoader2's name for the type of each object.
+    /// Calls `visit` with each object and ClusterLoader2's name for its type.
     fn for_each(&self, mut each: impl FnMut(&'static str, &Tracked)) {
         self.services.for_each(|service| {
             let of = capture(service, TYPE);
@@ -143,7 +143,7 @@ impl Followed {
         }
     }
 
-    /// Calls the services that have an address and have not answered yet, the longest waiting first.
+    /// Probes the services that have an address and have not responded yet, the most overdue first.
     pub(super) fn call_due_services(&mut self) {
         let Some(mut callers) = self.callers.take_if(Callers::is_time) else {
             return;
@@ -166,7 +166,7 @@ impl Followed {
         self.callers = Some(callers);
     }
 
-    /// Moments of the objects of a type; 0 if not reached.
+    /// Returns the timestamps of each object of a type. A timestamp is 0 if the milestone was not reached.
     fn moments(&self, of: &str, ns: fn(&Stamp) -> u64) -> Vec<Vec<u64>> {
         let mut all = Vec::new();
         self.for_each(|service_type, object| {
@@ -189,7 +189,7 @@ impl Followed {
         };
         let all = TYPES.map(|service_type| self.moments(service_type, |stamp| stamp.received_ns));
         let all = all.concat();
-        // A deleted object needs no address any more.
+        // A deleted object no longer needs an address.
         let done = all.iter();
         let done = done.filter(|moments| is_reached(moments, wanted) || is_reached(moments, GONE));
         let (done, all) = (done.count() as u64, all.len() as u64);
@@ -215,13 +215,14 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
             1
         };
         for (name, from, to) in TRANSITIONS.into_iter().take(count) {
-            // With calls, ClusterLoader2's file has all its entries, empty ones too.
+            // If services are probed, ClusterLoader2's file has all entries, including empty entries.
             if followed.callers.is_none() && (to == AVAILABLE || all.is_empty()) {
                 continue;
             }
             let labels = execution.labels_of("ServiceCreationLatency", identifier);
             let times = times::between(&exact, from, to);
-            // Objects that never reached the first moment lack no time: those that are never deleted, for example.
+            // Objects that never reached the first milestone, such as objects that are never deleted, do not count as
+            // missing.
             let begun = all.iter().filter(|stamps| is_reached(stamps, from)).count();
             let missing = begun - times.len();
             workload::report_times(&format!("{name}_{service_type}"), &labels, &times, missing);
@@ -247,7 +248,7 @@ fn options(identifier: &str, kind: Kind, scope: Scope) -> TrackerOptions {
         .capture("/status/loadBalancer/ingress")
 }
 
-/// Hosts with the first port; `node` is the address for a NodePort.
+/// Returns the `host:port` addresses to probe, using the first port. `node` is the host for a NodePort.
 fn addresses(service_type: &str, object: &Tracked, node: &str) -> Vec<String> {
     let list = |at| capture(object, at).as_array().cloned().unwrap_or_default();
     let port = |key: &str| capture(object, FIRST_PORT).get(key).and_then(Value::as_u64);

@@ -1,5 +1,5 @@
-//! `TestMetrics`: restarts of containers in `kube-system`, processes killed for lack of memory, CPU and memory, and the
-//! metrics of the control plane. `SystemPodMetrics`, `ClusterOOMsTracker` and `ResourceUsageSummary` are parts of it.
+//! `TestMetrics`: container restarts in `kube-system`, OOM kills, CPU and memory usage, and control plane metrics.
+//! `SystemPodMetrics`, `ClusterOOMsTracker` and `ResourceUsageSummary` are its parts.
 
 use std::collections::BTreeMap;
 
@@ -26,25 +26,25 @@ pub enum Task {
     Pause,
     Resume,
     Gather {
-        /// `None` if the test does not ask for restarts.
+        /// `None` if the test config does not enable restart counting.
         limits: Option<RestartLimits>,
         ooms: Option<ooms::Allowed>,
-        /// True if `MetricsForE2E` has the metrics of kubelets.
+        /// True if `MetricsForE2E` includes kubelet metrics.
         has_kubelets: bool,
     },
 }
 
-/// How often containers may restart.
+/// The maximum number of restarts per container.
 #[derive(Clone, Debug, Default)]
 pub struct RestartLimits {
-    /// Limits by container name; `default` is for all others, 0 if absent.
+    /// Limits by container name. The key `default` applies to all other containers; without it, their limit is 0.
     by_container: BTreeMap<String, u64>,
     are_checked: bool,
     /// True if too many restarts make the test fail.
     are_enforced: bool,
 }
 
-/// Restarts until now, by pod and container.
+/// Restart counts by pod and container.
 pub(crate) type Restarts = BTreeMap<(String, String), u64>;
 
 #[derive(Default)]
@@ -188,7 +188,7 @@ impl RestartLimits {
         })
     }
 
-    /// A sentence for each container that restarted too often.
+    /// Returns a message for each container that restarted too often.
     fn violations(&self, all: &SystemPodMetrics) -> Vec<String> {
         let of = |name: &str| self.by_container.get(name).copied();
         let mut violations = Vec::new();
@@ -207,7 +207,7 @@ impl RestartLimits {
     }
 }
 
-/// Returns false if CPU and memory were to be measured, and there are no numbers.
+/// Returns false if resource usage was requested but no data is available.
 fn gather_usage(
     identifier: &str,
     started: Option<(Usage, Kubelets)>,
@@ -233,7 +233,7 @@ fn gather(
     let not_started = |parameter: &str| format!("`start` needs `{parameter}: true`, too");
     match (allowed, started.ooms) {
         (Some(allowed), Some(ooms)) => allowed.gather(ooms, execution)?,
-        // As in ClusterLoader2, the other parts are gathered all the same.
+        // As in ClusterLoader2, the other parts are still gathered.
         (Some(_), None) => {
             execution.problem("step-failed", not_started("clusterOOMsTrackerEnabled"));
         }
@@ -292,7 +292,7 @@ fn read(pod: &str) -> SystemPod {
     }
 }
 
-/// A `ContainerStateTerminated` as Go prints it.
+/// Formats a `ContainerStateTerminated` as Go prints it.
 fn as_go_shows(ended: &Value) -> String {
     let text = |key: &str| match ended.get(key) {
         Some(Value::String(text)) => text.clone(),
@@ -300,7 +300,7 @@ fn as_go_shows(ended: &Value) -> String {
         _ => String::new(),
     };
     let number = |key: &str| Some(text(key)).filter(|text| !text.is_empty());
-    // Whole seconds in UTC, as the API has them.
+    // API timestamps are whole seconds in UTC.
     let time = |key: &str| match text(key) {
         none if none.is_empty() => "0001-01-01 00:00:00 +0000 UTC".to_owned(),
         time => format!("{} +0000 UTC", time.replace('T', " ").trim_end_matches('Z')),
@@ -339,7 +339,7 @@ fn restarts(of: &SystemPodMetrics) -> Restarts {
     all
 }
 
-/// Subtracts the earlier restarts, which leaves those since then.
+/// Subtracts the restart counts in `before`, leaving only the restarts since then.
 fn subtract(now: &mut SystemPodMetrics, before: &Restarts) {
     for pod in &mut now.pods {
         for container in &mut pod.containers {

@@ -1,4 +1,4 @@
-//! `Timer`.
+//! `Timer`: measures the time between `start` and `stop` calls.
 
 use std::collections::BTreeMap;
 
@@ -18,14 +18,14 @@ pub enum Task {
     Gather,
 }
 
-/// Running timers, by label.
+/// Start times of running timers and durations of stopped timers, by label.
 #[derive(Default)]
 pub(crate) struct Timers {
     started_ns: BTreeMap<String, u64>,
     lengths_ns: BTreeMap<String, u64>,
 }
 
-/// Says before the test that its timers will show less than ClusterLoader2's.
+/// Notes before the test that timers will report shorter durations than in ClusterLoader2.
 pub(crate) fn note_shorter_waits(test: &Test) {
     let has = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
     if has("Timer") && has("WaitFor") {

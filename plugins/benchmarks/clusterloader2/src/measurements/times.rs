@@ -1,14 +1,16 @@
-//! Times between two moments of objects.
+//! Computes latencies between two milestones of tracked objects.
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// Times of objects that have both moments. If both were received at once, the time between them is unknown.
+/// Returns the latencies of objects that have both receive timestamps. Events that arrived together are skipped,
+/// because the latency between them is unknown.
 pub(super) fn between(stamps: &[Vec<u64>], from: usize, to: usize) -> Vec<u64> {
     let moments = both(stamps, from, to).filter(|(from, to)| from != to);
     moments.map(|(from, to)| to.saturating_sub(from)).collect()
 }
 
-/// The same by the API's own times, which are whole seconds and often equal.
+/// Returns the latencies of objects that have both API timestamps. These have a resolution of one second and are often
+/// equal.
 pub(super) fn by_api(stamps: &[Vec<u64>], from: usize, to: usize) -> Vec<u64> {
     let moments = both(stamps, from, to);
     moments.map(|(from, to)| to.saturating_sub(from)).collect()
@@ -20,8 +22,8 @@ fn both(stamps: &[Vec<u64>], from: usize, to: usize) -> impl Iterator<Item = (u6
     all.filter_map(move |stamps| Some((moment(stamps, from)?, moment(stamps, to)?)))
 }
 
-/// When the event of a stamp was received; 0 if the watch had been interrupted, as it then says nothing about the
-/// moment itself.
+/// Returns the receive time of a stamp's event. Returns 0 if the watch had been interrupted, because the receive time
+/// then does not show when the change happened.
 pub(super) fn exact(stamp: &Stamp) -> u64 {
     if stamp.exact { stamp.received_ns } else { 0 }
 }

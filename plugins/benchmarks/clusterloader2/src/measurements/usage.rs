@@ -1,4 +1,4 @@
-//! `ResourceUsageSummary`: CPU and memory of system pods and of the nodes' own services.
+//! `ResourceUsageSummary`: CPU and memory usage of system pods and of the nodes' system containers.
 
 mod kubelets;
 
@@ -15,16 +15,16 @@ use crate::execute::{Execution, Trouble};
 
 pub(super) use kubelets::Kubelets;
 
-/// Pods whose CPU and memory are measured, and the limits.
+/// The namespace whose pods are measured, and their resource constraints.
 #[derive(Clone, Debug)]
 pub struct Usage {
     namespace: String,
-    /// File with the limits; empty = none.
+    /// Path of the resource constraints file. Empty if there is none.
     file_of_limits: String,
     limits: BTreeMap<String, Limit>,
 }
 
-/// Limits that a container must keep in 99 % of the time; 0 = no limit.
+/// Thresholds on a container's p99 resource usage; 0 means no threshold.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Limit {
@@ -77,8 +77,8 @@ impl Usage {
         Kubelets::start(&self.namespace)
     }
 
-    /// Reports percentiles of CPU and memory over the time of the test, and returns a sentence for each missed limit;
-    /// `None` if there are no numbers.
+    /// Reports CPU and memory percentiles over the duration of the test. Returns a message for each violated
+    /// constraint, or `None` if there is no data.
     pub(super) fn gather(
         &self,
         identifier: &str,

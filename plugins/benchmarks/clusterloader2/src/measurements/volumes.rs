@@ -11,7 +11,7 @@ use crate::execute::{Execution, Followed, Left, Namespaces, Trouble};
 pub struct Wanted {
     kind: &'static str,
     selector: Selector,
-    /// Only volumes of this provisioner count; empty = all.
+    /// Count only volumes of this provisioner. Empty means all provisioners.
     provisioner: String,
     desired: u32,
     timeout_ns: u64,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 const SEC: u64 = 1_000_000_000;
 
-/// A test whose phases are given as tuning set and replicas.
+/// Builds the phases of a test from pairs of tuning set and replica count.
 fn phases(of: &[(&str, u32)]) -> Vec<TestPhase> {
     let phases: Vec<String> = of
         .iter()
@@ -62,7 +62,7 @@ fn phases_of_a_step_run_side_by_side() {
     assert!(plan.only_creates());
     let key = ("create", "ConfigMap".to_owned(), "t-1".to_owned());
     assert_eq!(plan.objects(&phases), [(key, 10)].into());
-    // The second time, all objects exist already.
+    // In the second plan, all objects already exist.
     let again = state.step(&phases, 0).unwrap();
     assert!(
         again
@@ -87,7 +87,8 @@ fn a_global_rate_is_shared_by_phases_and_steps() {
     assert_eq!(plan.paced.first().unwrap().at_ns, SEC);
 }
 
-/// `initializeWithDefaults` in ClusterLoader2's `client_config.go`; its `PatchObject` reads first.
+/// See `initializeWithDefaults` in ClusterLoader2's `client_config.go`. Its `PatchObject` gets the object before
+/// patching it.
 #[test]
 fn clients_send_no_faster_than_those_of_clusterloader2() {
     let phases = self::phases(&[("closed", 5)]);

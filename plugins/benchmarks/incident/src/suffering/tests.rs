@@ -41,7 +41,7 @@ fn failures_hurt_too() {
     during[3].failed = 4;
     let found = Suffering::of(&before, &during, &during[4..], 16_000_000_000).unwrap();
     assert!(!found.is_slower && found.is_hurt());
-    // Without any answer there is no time, which is slower than any.
+    // A period without responses has infinite latency.
     let silent = seconds(8, &[0; 8]);
     let found = Suffering::of(&before, &silent, &silent, 16_000_000_000).unwrap();
     assert_eq!((found.during, found.back_after), (f64::INFINITY, None));

@@ -1,9 +1,8 @@
 //! kperf's `cilium_cr_list`: ten runners list Cilium's identities and endpoints, which the scenario creates. The
 //! cluster must not run Cilium.
 //!
-//! Differences from kperf: the resource definitions come with the scenario rather than from the network, and accept any
-//! field; objects and definitions are deleted afterwards; objects that exist already are an error instead of being
-//! mixed with new ones.
+//! Differences from kperf: the CRDs are built in rather than downloaded, and accept any field; objects and CRDs are
+//! deleted afterwards; pre-existing objects are an error instead of being mixed with new ones.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -19,7 +18,7 @@ use crate::{
 pub(crate) struct Config {
     #[serde(flatten)]
     load: Load,
-    /// True if Cilium's definitions are created; without, they have to be there.
+    /// Whether to create Cilium's CRDs. If false, they must already exist.
     install_cilium_crds: bool,
     /// Number of CiliumIdentities.
     #[schemars(range(max = 1_000_000))]
@@ -47,10 +46,10 @@ const SIZE: Size = Size {
     conns: 500,
     clients: 500,
 };
-/// As many as kperf has workers.
+/// Matches kperf's number of workers.
 const IN_FLIGHT: u32 = 50;
 const NAMESPACE: &str = "default";
-/// How often to check whether the server serves a new definition, [`LOOK_MS`] apart.
+/// The maximum number of polls, [`POLL_INTERVAL_MS`] apart, until the server serves a new CRD.
 const LOOKS: u32 = 240;
 const LOOK_MS: u64 = 250;
 
@@ -108,7 +107,7 @@ impl Custom {
         })
     }
 
-    /// Creates the definition of the resource, unless it exists.
+    /// Creates the CRD. Fails if it already exists.
     fn define(&self) -> Result<(), Failure> {
         match cluster::create(&self.definition().to_string()) {
             Ok(_) => Ok(()),

@@ -1,6 +1,6 @@
-//! kperf's `list_configmaps`: lists of all ConfigMaps of the cluster, from the watch cache and from etcd, by ten runners.
+//! kperf's `list_configmaps`: ten runners list all ConfigMaps in the cluster, from the watch cache and from etcd.
 //!
-//! Difference from kperf: `runningTime` in the result is the time that the load really took, which kperf gives as 0.
+//! Difference from kperf: `runningTime` in the result is the actual duration of the load, whereas kperf reports 0.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -20,7 +20,7 @@ pub(crate) struct Config {
     /// Bytes of data in each ConfigMap.
     #[schemars(range(min = 1, max = 1_000_000))]
     size: u32,
-    /// How many ConfigMaps are created at once.
+    /// Number of ConfigMaps to create concurrently.
     #[schemars(range(min = 1))]
     group_size: u32,
     /// Number of ConfigMaps.

@@ -1,9 +1,9 @@
-//! kperf's `node100_job10_pod10k`: reads of single objects and short lists by ten runners, while 10 Jobs of 1000 pods
-//! each run to their end on 100 virtual nodes.
+//! kperf's `node100_job10_pod10k`: ten runners send GETs and small LISTs, while 10 Jobs of 1000 pods each run to
+//! completion on 100 virtual nodes.
 //!
-//! Differences from kperf: finished Jobs stay unless `ttlSecondsAfterFinished` is set, so that reads of a Job succeed
-//! until the end. kperf has a flag of that name but ignores it, and deletes finished Jobs at once. The pod that is read
-//! in `virtualnodes-kperf-io` is the first one there.
+//! Differences from kperf: finished Jobs are retained unless `ttlSecondsAfterFinished` is set, so that GETs of a Job
+//! succeed until the end. kperf has a flag of that name but ignores it, and deletes finished Jobs immediately. The GETs
+//! in `virtualnodes-kperf-io` read the first pod in that namespace.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -26,13 +26,13 @@ pub(crate) struct Config {
     /// Number of Jobs.
     #[schemars(range(min = 6, max = 10_000))]
     jobs: u32,
-    /// Pods of each Job.
+    /// Number of pods per Job.
     #[schemars(range(min = 1, max = 100_000))]
     pods_per_job: u32,
-    /// How many pods of each Job run at once.
+    /// Number of pods of each Job that run concurrently.
     #[schemars(range(min = 1))]
     parallelism: u32,
-    /// Seconds until a finished Job is deleted with its pods. If absent, it stays until the end of the run.
+    /// Seconds until a finished Job and its pods are deleted. If unset, the Job is retained until the end of the run.
     ttl_seconds_after_finished: Option<u32>,
 }
 
@@ -121,7 +121,7 @@ fn deploy(config: &Config) -> Result<(), Failure> {
     bulk.finish().map(drop)
 }
 
-/// Follows the Jobs until they are complete or the load has ended, whichever is first.
+/// Waits until the Jobs are complete or the load has ended, whichever comes first. Returns a summary.
 fn follow(phase: &load::Phase, tracker: &Tracker, config: &Config) -> Result<String, Failure> {
     jobs::reached(phase, tracker, "complete", config.jobs.into())?;
     let counts = tracker.counts();

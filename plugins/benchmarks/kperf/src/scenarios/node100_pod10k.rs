@@ -1,5 +1,5 @@
-//! kperf's `node100_pod10k`: lists of pods by ten runners, of one node, of all, and of one namespace as a DaemonSet asks
-//! for them, while the Deployments that the pods belong to are restarted one after the other on 100 virtual nodes.
+//! kperf's `node100_pod10k`: ten runners list pods (by node, cluster-wide, and in one namespace as a DaemonSet would),
+//! while the pods' Deployments are restarted one at a time on 100 virtual nodes.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -20,16 +20,16 @@ pub(crate) struct Config {
     load: Load,
     #[serde(flatten)]
     nodes: NodeShape,
-    /// How many Deployments, each in a namespace of its own, `benchmark-<i>`.
+    /// Number of Deployments. Each has its own namespace, `benchmark-<i>`.
     #[schemars(range(min = 1, max = 10_000))]
     deployments: u32,
-    /// Pods of all Deployments together.
+    /// Total number of pods across all Deployments.
     #[schemars(range(min = 1, max = 1_000_000))]
     pods: u32,
-    /// Bytes that are added to every pod, as an annotation.
+    /// Size in bytes of an annotation that pads every pod.
     #[schemars(range(max = 200_000))]
     padding_bytes: u32,
-    /// Pause between two restarts, for example `10s` or `1m`.
+    /// Pause between rounds of restarts, for example `10s` or `1m`.
     interval: String,
 }
 
@@ -47,7 +47,7 @@ impl Default for Config {
 }
 
 impl Config {
-    /// Number of pods of a Deployment. If the pods do not divide evenly, the first Deployments get one more.
+    /// Returns the replica count of a Deployment. If the pods do not divide evenly, the first Deployments get one more.
     fn replicas(&self, number: u32) -> u32 {
         let deployments = self.deployments.max(1);
         let more = u32::from(number < self.pods % deployments);
@@ -65,9 +65,9 @@ const SIZE: Size = Size {
     clients: 100,
 };
 const LABEL: &str = "benchmark";
-/// Time limit for all pods to run, and for a restart, as in kperf.
+/// The timeout for the initial rollout and for each restart, as in kperf.
 const PATIENCE_MS: u64 = 10 * 60 * 1_000;
-/// Pause between two looks at a Deployment.
+/// The interval at which the status of a Deployment is polled.
 const LOOK_MS: u64 = 500;
 
 pub(crate) struct Node100Pod10k;
@@ -119,7 +119,7 @@ impl Scenario for Node100Pod10k {
 }
 
 fn requests(nodes: u32) -> Vec<Value> {
-    // Like kperf's node 49 of 100: the middle one.
+    // Select the middle node, like kperf's node 49 of 100.
     let of_node = format!(
         "spec.nodeName={POOL}-{}",
         nodes.div_ceil(2).saturating_sub(1)
@@ -194,8 +194,8 @@ fn manifest(number: u32, replicas: u32, padding: &str) -> Value {
     })
 }
 
-/// Waits until every pod of a Deployment is of its latest template and available, as `kubectl rollout status` does;
-/// false when the load ended before, or when it took too long.
+/// Waits until every pod of a Deployment is up to date and available, as `kubectl rollout status` does. Returns false
+/// on timeout, or if the load ends first.
 fn settled(number: u32, phase: Option<&load::Phase>) -> Result<bool, Failure> {
     for _ in 0..PATIENCE_MS / LOOK_MS {
         let text = cluster::get(&kind(), &name(number), &name(number))?;
@@ -226,7 +226,7 @@ fn is_settled(deployment: &Value) -> bool {
         && number("/status/replicas") <= wanted
 }
 
-/// Restarts one Deployment after the other, waiting for each, until the load has ended.
+/// Restarts the Deployments one at a time, waiting for each rollout, until the load has ended.
 fn restarts(phase: &load::Phase, deployments: u32, interval_ms: u64) -> Result<String, Failure> {
     let mut done = 0_u64;
     'all: loop {
@@ -263,8 +263,8 @@ fn restarts(phase: &load::Phase, deployments: u32, interval_ms: u64) -> Result<S
     Ok(format!("beside them {done} restarts were completed"))
 }
 
-/// Size of one pod as JSON, in whole KiB as in kperf. The pod's name comes from a tracker: a list of the namespace may
-/// be larger than what a benchmark can receive at once.
+/// Returns the JSON size of one pod in bytes, rounded down to whole KiB as in kperf. The pod's name comes from a
+/// tracker, because a LIST of the namespace may exceed the size that a benchmark can receive in one call.
 fn pod_size() -> Result<usize, Failure> {
     let pods = Kind::new("v1", "Pod");
     let scope = Scope::namespace(name(0)).labels(format!("app={LABEL}"));
@@ -280,7 +280,7 @@ fn pod_size() -> Result<usize, Failure> {
     Ok(size - size % 1024)
 }
 
-/// `10s`, `500ms`, `1m`, `1h`.
+/// Parses an interval such as `10s`, `500ms`, `1m` or `1h` into milliseconds.
 fn milliseconds(text: &str) -> Result<u64, Failure> {
     go_duration::single_term(text)
         .and_then(|term| {

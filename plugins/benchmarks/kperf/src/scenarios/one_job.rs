@@ -1,12 +1,11 @@
-//! kperf's scenarios in which one Job is created and deleted again and again on virtual nodes. They differ in their
-//! numbers and requests.
+//! kperf's scenarios that repeatedly create and delete one Job on virtual nodes. They differ in size and request mix.
 //!
-//! * `node10_job1_pod100`, `node100_job1_pod3k`: lists of all pods and events.
-//! * `node10_job1_pod1k`: reads of single objects and short lists. Unlike in kperf, the pod that is read in
-//!   `virtualnodes-kperf-io` is the first one there, because one kwok pod simulates many nodes here. As in kperf, the Job
-//!   does not exist between two rounds, and reads of it are then answered with 404.
-//! * `warmup`: makes a managed control plane scale up before a measurement. The command `kperf-host warmup` runs it if an
-//!   API server has too few cores, and says how many it has afterwards.
+//! * `node10_job1_pod100`, `node100_job1_pod3k`: cluster-wide LISTs of pods and events.
+//! * `node10_job1_pod1k`: GETs and small LISTs. Unlike in kperf, the GETs in `virtualnodes-kperf-io` read the first pod
+//!   in that namespace, because one kwok pod simulates many nodes here. As in kperf, the Job does not exist between
+//!   rounds, so GETs of it then return 404.
+//! * `warmup`: makes a managed control plane scale up before a measurement. The command `kperf-host warmup` runs it if
+//!   an API server has too few CPU cores, and reports the number of cores afterwards.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -25,17 +24,17 @@ pub(crate) struct Config {
     load: Load,
     #[serde(flatten)]
     nodes: NodeShape,
-    /// Pods of the Job. If absent, as many as the scenario's name says.
+    /// Number of pods of the Job. Defaults to the number in the scenario's name.
     #[schemars(range(min = 1, max = 1_000_000))]
     pods: Option<u32>,
-    /// How many pods of the Job run at once. If absent, kperf's number.
+    /// Number of pods of the Job that run concurrently. Defaults to kperf's value.
     #[schemars(range(min = 1))]
     parallelism: Option<u32>,
 }
 
-/// The numbers in which these scenarios differ: those of the Job, and those of each runner.
+/// The Job and runner parameters in which these scenarios differ.
 pub(crate) struct Numbers {
-    /// Name of the pool; nodes are `<pool>-<i>`.
+    /// The name of the node pool. Its nodes are named `<pool>-<i>`.
     pool: &'static str,
     nodes: u32,
     namespace: &'static str,

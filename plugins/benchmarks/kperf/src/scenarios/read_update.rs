@@ -1,11 +1,11 @@
-//! kperf's `read_update`: lists and merge patches of ConfigMaps by ten runners, while each ConfigMap is watched.
+//! kperf's `read_update`: ten runners list and merge-patch ConfigMaps, while each ConfigMap is watched.
 //!
 //! Differences from kperf:
-//! * The ConfigMaps are in a namespace of the run, which must not exist before. kperf uses `default`, with whatever
-//!   ConfigMaps are there.
-//! * Patches change something. kperf's are all the same, so that the server has nothing to do after the first patch of
-//!   an object. Here there are [`BODIES`] different ones, and only one in so many changes nothing.
-//! * `readRatio` may be 1, and the error message names the range that is really checked.
+//! * The ConfigMaps are in a new namespace that the run creates. kperf uses `default`, including any ConfigMaps that
+//!   already exist there.
+//! * Patches modify the objects. kperf's patches are identical, so all but the first patch of an object are no-ops.
+//!   This scenario has [`PATCH_VARIANTS`] different patches, so only about one patch in that many is a no-op.
+//! * `readRatio` may be 1, and the error message states the range that is actually checked.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -22,19 +22,19 @@ use crate::{
 pub(crate) struct Config {
     #[serde(flatten)]
     load: Load,
-    /// Namespace of the ConfigMaps, which must not be there before: the run creates and deletes it.
+    /// Namespace of the ConfigMaps. It must not exist yet: the run creates and deletes it.
     #[schemars(length(min = 1))]
     read_update_namespace: String,
-    /// How many ConfigMaps, each with a watch of its own.
+    /// Number of ConfigMaps. Each has its own watch.
     #[schemars(range(min = 1, max = 10_000))]
     read_update_configmap_total: u32,
     /// Bytes of data in each ConfigMap.
     #[schemars(range(min = 1, max = 1_000_000))]
     read_update_configmap_size: u32,
-    /// Beginning of the ConfigMaps' names, after `runkperf-cm-`.
+    /// Prefix of the ConfigMap names, which follows `runkperf-cm-`.
     #[schemars(length(min = 1))]
     read_update_name_pattern: String,
-    /// Which part of the requests are lists; the others are patches.
+    /// Fraction of the requests that are LISTs. The rest are PATCHes.
     #[schemars(range(min = 0.01, max = 1.0))]
     read_ratio: f64,
 }
@@ -59,14 +59,14 @@ const SIZE: Size = Size {
     conns: 10,
     clients: 10,
 };
-/// As in kperf, two ConfigMaps are created at once.
+/// As in kperf, two ConfigMaps are created concurrently.
 const GROUP: u32 = 2;
 /// Number of different patches.
 const BODIES: u32 = 16;
 
 impl Config {
-    /// Lists and patches. The shares are [`BODIES`] times as large as needed, so that the patches can divide theirs
-    /// evenly.
+    /// Builds the mix of LISTs and PATCHes. The shares are scaled by [`PATCH_VARIANTS`], so that the write share
+    /// divides evenly among the patches.
     fn requests(&self, prefix: &str) -> Vec<Value> {
         let reads = (self.read_ratio * 100.0).round() as u32;
         let list = Of {
@@ -138,7 +138,7 @@ impl Scenario for ReadUpdate {
             vec![spec(&config.load, SIZE, TOTAL, requests)],
         );
         let phase = config.load.start(&profile, RUNNERS)?;
-        // The load and the watches need no help: only wait.
+        // The load and the watches run in the host, so just wait.
         while !phase.ended_within(60_000)? {}
         let events: u64 = watches.iter().map(|watch| watch.counts().events).sum();
         run::report_metric("watches", watches.len() as f64, "objects", &[]);
@@ -151,7 +151,7 @@ impl Scenario for ReadUpdate {
     }
 }
 
-/// Starts a watch for each ConfigMap, by its name.
+/// Starts one watch per ConfigMap, selected by name.
 fn watches(set: &SetShape<'_>) -> Result<Vec<Tracker>, Failure> {
     (0..set.total)
         .map(|index| {

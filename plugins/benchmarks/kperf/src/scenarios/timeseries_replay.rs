@@ -1,8 +1,8 @@
-//! kperf's `timeseries_replay`: three phases one after the other by ten runners: calm, a rush of requests, recovery.
+//! kperf's `timeseries_replay`: ten runners send three consecutive phases: baseline, spike and recovery.
 //!
-//! Differences from kperf: the rush gets its full rate, which a hidden limit on every connection halves in kperf; and
-//! `duration` is that of all phases, in kperf only that of the first. All phases use the connections of the first, as
-//! in kperf.
+//! Differences from kperf: the spike reaches its full rate, which a hidden per-connection rate limit halves in kperf;
+//! and `duration` covers all phases, whereas in kperf it covers only the first. As in kperf, all phases reuse the
+//! connections of the first.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -16,13 +16,13 @@ use crate::{
 #[serde(crate = "kperf_sdk::serde", rename_all = "camelCase", default)]
 #[schemars(deny_unknown_fields)]
 pub(crate) struct Config {
-    /// How long all phases take together, in seconds. Their proportions stay the same. If absent or 0, 80: the phases
-    /// then take 30, 20 and 30.
+    /// Total duration of all phases in seconds. The phases keep their proportions. If unset or 0, defaults to 80, which
+    /// gives phases of 30, 20 and 30 seconds.
     #[schemars(range(max = MAX_SECONDS))]
     duration: Option<u64>,
-    /// Format of the answers to ask for.
+    /// Content type to request for responses.
     content_type: crate::ContentType,
-    /// How many runners send. Each of them sends the whole load. If absent, 10.
+    /// Number of runners. Each runner sends the whole load. Defaults to 10.
     #[schemars(range(min = 1, max = 1000))]
     runners: Option<u32>,
 }
@@ -30,11 +30,11 @@ pub(crate) struct Config {
 const RUNNERS: u32 = 10;
 /// Duration of all phases in kperf, in seconds.
 const SECONDS: u64 = 80;
-/// A year. Anything longer is a typing error.
+/// One year. A longer duration is assumed to be a typo.
 const MAX_SECONDS: u64 = 365 * 24 * 60 * 60;
 
-/// For each phase: its size, its seconds out of [`SECONDS`], and the shares of lists from the watch cache and from
-/// etcd.
+/// For each phase: its size, its duration out of [`DEFAULT_SECONDS`], and the shares of LISTs from the watch cache and
+/// from etcd.
 const PHASES: [(Size, u64, [u32; 2]); 3] = [
     (size(10, 5, 10), 30, [70, 30]),
     (size(100, 20, 50), 20, [60, 40]),
@@ -62,7 +62,7 @@ fn specs(load: &Load) -> Vec<Value> {
                 stale_list(*stale, PODS, Of::default()),
                 quorum_list(*quorum, PODS, page),
             ];
-            // The schema limits the duration, so that this never overflows.
+            // The schema limits the duration, so this never overflows.
             let part = whole.saturating_mul(*seconds) / SECONDS;
             spec_of(load, *size, 0, part.max(1), requests)
         })

@@ -13,7 +13,7 @@ fn what_an_object_makes_has_its_labels() {
     let set = labelled(set);
     assert_eq!(set["spec"]["template"]["metadata"]["labels"], all);
     assert_eq!(set["spec"]["selector"]["matchLabels"], all);
-    // Pods of Jobs have none, so that podLatency does not count them.
+    // The pods of a Job do not inherit the labels, so podLatency does not count them.
     let job = json!({"kind": "Job", "metadata": {}, "spec": {"template": template}});
     assert_eq!(labelled(job)["spec"]["template"], template);
     let machine =

@@ -1,4 +1,4 @@
-//! kube-burner's documents of single objects, such as `podLatencyMeasurement`.
+//! kube-burner's per-object documents, such as `podLatencyMeasurement`.
 
 use kperf_formats::rfc3339;
 use kperf_sdk::benchmark::prelude::*;
@@ -6,10 +6,10 @@ use kperf_sdk::benchmark::prelude::*;
 use super::{Followed, Measured, limit::took_ns, machines::Machines};
 use crate::execute::Execution;
 
-/// Documents in one text of the report, which holds 4 MiB.
+/// Maximum number of documents in one report entry, which is limited to 4 MiB.
 pub(super) const MOST_AT_ONCE: usize = 4000;
 
-/// Fields that are read of each object, in this order.
+/// Fields captured from each object, in this order.
 pub(super) const CAPTURES: [&str; 3] = [
     "/spec/nodeName",
     "/metadata/labels/kube-burner.io~1job-iteration",
@@ -23,13 +23,13 @@ pub(super) struct Names {
     pub(super) object: &'static str,
     /// Objects that have not reached this condition have no document.
     pub(super) required: &'static str,
-    /// More fields, each with its path in the object.
+    /// Additional fields, each with its path in the object.
     pub(super) fields: &'static [(&'static str, &'static str)],
-    /// Names of the latencies, by condition.
+    /// Names of the latency fields, by condition.
     pub(super) latencies: &'static [(&'static str, &'static str)],
 }
 
-/// A captured text; empty if there is none.
+/// Returns the captured field at `index`, or an empty string.
 pub(super) fn captured(object: &Tracked, at: usize) -> String {
     let text = object.captures.get(at);
     text.map_or("", |text| text.trim_matches('"')).to_owned()
@@ -87,7 +87,7 @@ pub(super) fn report(
     }
 }
 
-/// The fields that all documents have.
+/// Returns the fields that all documents share.
 fn describe(execution: &Execution<'_>, object: &Tracked, created: Option<Stamp>) -> Value {
     let number = |at: usize| captured(object, at).parse::<u64>().unwrap_or(0);
     let (created_ns, created_us) =

@@ -1,4 +1,4 @@
-//! How long claims take to grow: from the new size in their specification to the same capacity in their status.
+//! PVC resize latency: the time from a new size in the spec until the status shows the same capacity.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +12,17 @@ use crate::{
 };
 
 pub(super) const NAME: &str = "pvcLatency";
-/// The name in thresholds; documents have `Resize`.
+/// The condition name in thresholds. Documents use `Resize`.
 pub(super) const CONDITION: &str = "Resized";
-/// The name in messages: claims may be measured although none has grown.
+/// The name in messages. It differs from `NAME` because PVCs may be measured although none was resized.
 pub(super) const PART: &str = "Resized of pvcLatency";
 
 const ASKED: &str = "/spec/resources/requests/storage";
 const GIVEN: &str = "/status/capacity/storage";
-/// Different sizes in one job; a tracker has 32 milestones.
+/// Maximum number of distinct sizes in one job. A tracker supports 32 milestones.
 const MOST_SIZES: usize = 15;
 
-/// Claims that the patches of a job let grow.
+/// Tracks the PVCs that a job's patches resize.
 pub(super) struct Growth {
     claims: Vec<Tracker>,
     thresholds: Vec<Threshold>,
@@ -72,7 +72,7 @@ impl Growth {
         })
     }
 
-    /// Reports the times. Returns sentences about limits that were not kept; `None` if no claim was asked to grow.
+    /// Reports the latencies. Returns a message for each failed threshold, or `None` if no resize was requested.
     pub(super) fn report(&self, job: &str) -> Option<Vec<String>> {
         let (mut times_ns, mut all) = (Vec::new(), 0);
         for tracker in &self.claims {
@@ -100,7 +100,7 @@ impl Growth {
     }
 }
 
-/// The size that a patch asks for, in whichever format it is written.
+/// Returns the size that a merge patch or a JSON patch requests.
 fn size(patch: &Value) -> Option<String> {
     let mut steps = patch.as_array().into_iter().flatten();
     let step = steps.find(|step| step["path"] == ASKED);

@@ -1,4 +1,4 @@
-//! What kube-burner measures, and by which fields of an object.
+//! Definitions of kube-burner's measurements: the objects and the fields that each one tracks.
 
 use kperf_sdk::benchmark::prelude::*;
 
@@ -10,43 +10,50 @@ use crate::file::Job;
 
 const CREATED: &str = "/metadata/creationTimestamp";
 
-/// A measurement, and how its objects are followed.
+/// Defines a measurement and how its objects are tracked.
 pub(super) struct Measure {
-    /// kube-burner's name.
+    /// The name in kube-burner's files.
     pub(super) name: &'static str,
-    /// Name in the report.
+    /// Name of the distribution in the report.
     pub(super) distribution: &'static str,
     api_version: &'static str,
     pub(super) kind: &'static str,
     objects: Objects,
-    /// Types of jobs that have this measurement; empty = all.
+    /// The job types to which this measurement applies; empty = all.
     pub(super) jobs: &'static [&'static str],
-    /// Conditions by kube-burner's name, each with the condition to look for: `Ready`, `no/MemoryPressure` for one that
-    /// must be false, `phase/Running`, `has/status/x` for a field that must exist, `at/status/x` if that field is the time,
-    /// `is/status/x` for one that must be true, `seen` for the object itself. Empty if only helper pods could see it.
+    /// Pairs of kube-burner's condition name and the check that detects the condition:
+    ///
+    /// - `Ready`: this status condition is true.
+    /// - `no/MemoryPressure`: this status condition is false.
+    /// - `phase/Running`: the object has reached this phase.
+    /// - `has/status/x`: this field exists.
+    /// - `at/status/x`: this field exists and holds the timestamp.
+    /// - `is/status/x`: this field is true.
+    /// - `seen`: the object exists.
+    /// - empty: only helper pods can detect the condition.
     pub(super) conditions: &'static [(&'static str, &'static str)],
-    /// The condition that most objects have reached once a job has waited for them; empty if there is none.
+    /// The condition that most objects have reached after a job has waited for them; empty if there is none.
     pub(super) awaited: &'static str,
-    /// Names for documents about single objects, if kube-burner has such documents.
+    /// The schema of the per-object documents, if kube-burner writes them.
     pub(super) document: Option<Names>,
 }
 
 /// Which objects of a kind are measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Objects {
-    /// Those that jobs create, which have the run's label.
+    /// Objects that jobs create, which have the run's label.
     Labelled,
-    /// Pods in which KubeVirt runs the labelled machines.
+    /// The virt-launcher pods of the labelled VMs.
     Launchers,
-    /// All in the namespaces of the job: controllers make them without labels.
+    /// All objects in the job's namespaces, because controllers create them without labels.
     InNamespaces,
     All,
 }
 
-/// The last of the captures of each object that [`Measure::counts_changed`] is true for.
+/// The last captured field of an object if [`MeasurementDefinition::includes_changed_objects`] is true.
 const VERSION: &str = "/metadata/resourceVersion";
 
-/// Path of the name of a launcher's machine, which is read of each pod.
+/// Path of the VM name in a virt-launcher pod. It is captured from each pod.
 const MACHINE_OF_POD: &str = "/metadata/ownerReferences/[kind=VirtualMachineInstance]/name";
 
 const NETWORK_ALLOCATED: &str = "NetworkAllocationSucceededLatency";
@@ -347,10 +354,10 @@ pub(super) const MEASURES: &[Measure] = &[
     },
 ];
 
-/// Statistics that a threshold can limit.
+/// The statistics to which a threshold can apply.
 pub(crate) const METRICS: [&str; 6] = ["P99", "P95", "P50", "Min", "Max", "Avg"];
 
-/// Conditions of a measurement; `None` if the measurement is not known.
+/// Returns the conditions of a measurement, or `None` if the measurement is unknown.
 pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
     if measurement == policies::NAME {
         return Some(policies::CONDITIONS.to_vec());
@@ -363,7 +370,7 @@ pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
 }
 
 impl Measure {
-    /// `selector` finds the labelled objects.
+    /// Starts tracking the measured objects. `selector` matches the labelled objects.
     pub(super) fn follow(&self, selector: &str, job: &Job) -> Result<Tracker, Failure> {
         let (mut within, mut captures) = (Scope::everywhere(), CAPTURES.to_vec());
         match self.objects {
@@ -390,8 +397,8 @@ impl Measure {
         }))
     }
 
-    /// Follows what an object's times count from, if that is not its own creation: the VirtualMachine of an instance, and
-    /// of a pod, or else the pod's instance.
+    /// Starts tracking the objects from whose creation the latencies are measured, if that is not the measured object
+    /// itself. For a VMI, this is its VirtualMachine. For a pod, it is its VirtualMachine or else its VMI.
     pub(super) fn follow_machines(
         &self,
         selector: &str,
@@ -411,7 +418,7 @@ impl Measure {
         kinds.iter().map(follow).collect()
     }
 
-    /// The name that an object shares with its machine.
+    /// Returns the name of the VM to which an object belongs.
     pub(super) fn machine_of(&self, object: &Tracked) -> String {
         match self.objects {
             Objects::Launchers => documents::captured(object, CAPTURES.len()),
@@ -419,24 +426,25 @@ impl Measure {
         }
     }
 
-    /// True if objects of earlier jobs count, too, once they have changed. kube-burner's file for tests of deletions relies on it.
+    /// True if objects of earlier jobs are also measured once they have changed. kube-burner's configuration for
+    /// deletion tests relies on this.
     pub(super) fn counts_changed(&self) -> bool {
         let kinds = ["Job", "DataVolume", "Node", "VirtualMachineInstance"];
         self.name == "podLatency" || kinds.contains(&self.kind)
     }
 
-    /// True if the objects of other jobs have to be left out.
+    /// True if the objects of other jobs must be filtered out by namespace.
     pub(super) fn is_by_namespace(&self) -> bool {
         self.objects == Objects::InNamespaces
     }
 }
 
-/// The version of an object that [`Measure::counts_changed`] is true for.
+/// Returns an object's resource version. Requires [`MeasurementDefinition::includes_changed_objects`].
 pub(super) fn version_of(object: &Tracked) -> String {
     object.captures.last().cloned().unwrap_or_default()
 }
 
-/// Phases in the order in which objects go through them.
+/// Phases in the order in which objects pass through them.
 const PHASES: [&str; 9] = [
     "Pending",
     "Scheduling",
@@ -454,7 +462,7 @@ fn milestone(name: &str, condition: &str) -> Milestone {
         return Milestone::new(name).api_time(CREATED);
     }
     if let Some(phase) = condition.strip_prefix("phase/") {
-        // An object that runs was pending before, even if no event showed it.
+        // A running object was pending before, even if no watch event showed that phase.
         let later = PHASES.into_iter().skip_while(|known| *known != phase);
         let stamp = format!("/status/phaseTransitionTimestamps/[phase={phase}]");
         return Milestone::new(name)

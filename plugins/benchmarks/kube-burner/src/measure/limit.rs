@@ -1,4 +1,4 @@
-//! Limits on measurements.
+//! Computes latencies and evaluates thresholds on them.
 
 use kperf_formats::go_duration;
 use kperf_sdk::benchmark::prelude::*;
@@ -6,7 +6,7 @@ use kperf_sdk::benchmark::prelude::*;
 use super::{Followed, machines::Machines};
 use crate::file::Threshold;
 
-/// Times that objects took to reach a condition, where known.
+/// Returns the time that each object took to reach a condition, omitting objects for which it is unknown.
 pub(super) fn times_ns(followed: &Followed, condition: &str, machines: &Machines) -> Vec<u64> {
     let (measure, tracker) = (followed.measure, &followed.tracker);
     let milestones = tracker.counts().milestones;
@@ -23,8 +23,8 @@ pub(super) fn times_ns(followed: &Followed, condition: &str, machines: &Machines
     times
 }
 
-/// Time from creation to a condition. If both were received at once, or the object is older than the job, its own times count,
-/// which are the only ones that kube-burner knows.
+/// Returns the time from creation to a condition. If both arrived in the same event, or the object is older than the
+/// job, the object's own timestamps are used. kube-burner always uses these timestamps.
 pub(super) fn took_ns(created: &Stamp, reached: &Stamp, is_old: bool) -> Option<u64> {
     if !is_old {
         if !created.exact || !reached.exact {
@@ -38,12 +38,12 @@ pub(super) fn took_ns(created: &Stamp, reached: &Stamp, is_old: bool) -> Option<
     is_known.then(|| reached.api_unix_us.saturating_sub(created.api_unix_us) * 1_000)
 }
 
-/// Statistics of `all` objects, of which only these times are known.
+/// Computes the statistics of `total` objects, of which only those in `samples_ns` have a known latency.
 pub(super) fn latency(times_ns: &[u64], all: u64) -> Latency {
     let mut sorted = times_ns.to_vec();
     sorted.sort_unstable();
     let count = sorted.len();
-    // Percentile by nearest rank.
+    // Nearest-rank percentile.
     let at = |percent: usize| {
         let rank = (count * percent).div_ceil(100).max(1);
         sorted.get(rank - 1).copied().unwrap_or(0)
@@ -61,7 +61,7 @@ pub(super) fn latency(times_ns: &[u64], all: u64) -> Latency {
     }
 }
 
-/// A sentence if the limit is not kept. `times_ns` may have times of objects that `latency` lacks.
+/// Returns a message if the threshold failed. `samples_ns` may include objects that `latency` lacks.
 pub(super) fn judge(
     name: &str,
     threshold: &Threshold,
@@ -79,7 +79,7 @@ pub(super) fn judge(
     };
     let (metric, condition) = (&threshold.metric, &threshold.condition_type);
     let limit = go_duration::text(limit_ns);
-    // Objects without a known time may have taken any time. The limit is kept if enough of the others were within it.
+    // An object without a sample may have had any latency. The threshold passes if enough other objects are within it.
     let within = times_ns.iter().filter(|ns| **ns <= limit_ns).count() as u64;
     let (missing, all) = (latency.missing, latency.count + latency.missing);
     if within >= (all * percent).div_ceil(100).max(1) {

@@ -1,16 +1,16 @@
-//! VirtualMachines: kube-burner counts the latencies of an instance and its pod from the creation of the machine.
+//! VM creation times: kube-burner measures the latencies of a VMI and its pod from the creation of the VirtualMachine.
 
 use std::collections::BTreeMap;
 
 use kperf_sdk::benchmark::prelude::*;
 
-/// When the machines of a job were created, by namespace and name, which their instances share.
+/// Creation times of a job's VMs by namespace and name. A VMI has the same name as its VM.
 #[derive(Debug, Default)]
 pub(super) struct Machines(BTreeMap<(String, String), Vec<Stamp>>);
 
 impl Machines {
-    /// Machines that were there before the job are left out: it only started them. Of those with the same name, the
-    /// first tracker's count.
+    /// Omits VMs that existed before the job, because the job only started them. If several trackers have the same
+    /// name, the first tracker takes precedence.
     pub(super) fn of(trackers: &[Tracker]) -> Self {
         let mut machines = Self::default();
         for tracker in trackers {
@@ -35,12 +35,13 @@ impl Machines {
         self.0.is_empty()
     }
 
-    /// The time from which an object's latencies count: the creation of its machine, or else its own.
+    /// Returns the time from which an object's latencies are measured: the creation of its VM, or else its own
+    /// creation.
     pub(super) fn start_of(&self, object: &Tracked, machine: String) -> Option<Stamp> {
         let own = *object.stamps.first()?;
         let place = (object.namespace.clone(), machine);
         let machines = self.0.get(&place).into_iter().flatten();
-        // Churn creates machines with the same names again.
+        // Churn recreates VMs with the same names.
         let mut latest_first = machines.rev();
         let machine = latest_first.find(|machine| machine.received_ns <= own.received_ns);
         Some(machine.copied().unwrap_or(own))

@@ -1,10 +1,11 @@
-//! The pod in which a measurement runs its commands.
+//! The helper pod in which a measurement runs its commands.
 
 use kperf_sdk::benchmark::prelude::*;
 
 const TIMEOUT_NS: u64 = 300_000_000_000;
 
-/// Starts a pod in a namespace of its own, unless it is there, and returns it when it runs. Its container has its name.
+/// Starts a pod in its own namespace unless it exists, and returns the pod once it is running. The container has the
+/// pod's name.
 pub(super) fn start(
     namespace: &str,
     name: &str,
@@ -18,7 +19,7 @@ pub(super) fn start(
         "metadata": {"namespace": namespace, "name": name},
         "spec": {
             "terminationGracePeriodSeconds": 0,
-            // A proxy that has started again has lost its plan, and would be waited for in vain.
+            // A restarted proxy has lost its plan, so waiting for it would never succeed.
             "restartPolicy": "Never",
             "containers": [{
                 "name": name,

@@ -1,7 +1,7 @@
-//! `netpolLatency`: from the creation of a NetworkPolicy until the pods that it allows can connect.
+//! `netpolLatency`: the time from the creation of a NetworkPolicy until the pods that it allows can connect.
 //!
-//! The pods of an earlier job run kube-burner's `netpolvalidator`. Before the job, its `netpolproxy` tells each of them which
-//! addresses to try; afterwards it collects when each first answered.
+//! The pods of an earlier job run kube-burner's `netpolvalidator`. Before the job, kube-burner's `netpolproxy` sends
+//! each pod the addresses to probe. After the job, it collects the time of the first response from each address.
 
 mod probes;
 mod proxy;
@@ -23,7 +23,7 @@ use crate::{
 };
 
 pub(super) const NAME: &str = "netpolLatency";
-/// The times until the last, and the first, of a policy's connections is open.
+/// The latencies until the last and the first of a policy's connections succeed.
 pub(super) const CONDITIONS: [&str; 2] = ["Ready", "MinReady"];
 const SKIP_LABEL: &str = "kube-burner.io/skip-networkpolicy-latency";
 
@@ -35,7 +35,7 @@ pub(super) struct Policies {
 }
 
 impl Policies {
-    /// `None` if the job creates no policies, or is to be skipped.
+    /// Returns `None` if the job creates no policies or has the skip label.
     pub(super) fn start(
         execution: &Execution<'_>,
         work: Work<'_>,
@@ -76,7 +76,7 @@ impl Policies {
         !self.thresholds.is_empty()
     }
 
-    /// Reports the times. Returns sentences about limits that were not kept.
+    /// Reports the latencies. Returns a message for each failed threshold.
     pub(super) fn finish(
         self,
         execution: &Execution<'_>,
@@ -86,7 +86,7 @@ impl Policies {
         let mut created = BTreeMap::<Policy, u64>::new();
         for policy in tracked::objects(&self.tracker) {
             let created_ns = policy.stamps.first().map_or(0, |at| at.api_unix_us * 1000);
-            // A connection opens once, so a policy that churn created anew counts from its first creation.
+            // A connection opens only once, so a policy that churn recreated is measured from its first creation.
             let key = (policy.namespace, policy.name);
             created.entry(key).or_insert(created_ns);
         }
@@ -143,7 +143,7 @@ impl Policies {
     }
 }
 
-/// Warns of connections that were open before any policy allowed them, and fails if all were.
+/// Warns about connections that were open before any policy allowed them, and fails if this applies to all connections.
 fn check_enforced(
     probes: &Probes,
     created: &BTreeMap<Policy, u64>,

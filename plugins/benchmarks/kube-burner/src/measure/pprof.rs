@@ -1,4 +1,5 @@
-//! `pprof`: profiles of Go programs, which `curl` fetches in pods at the start of a job, at intervals, and at its end.
+//! `pprof`: profiles of Go programs, fetched with `curl` inside pods at the start of a job, periodically, and at its
+//! end.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +9,11 @@ use workload::{label, ms};
 
 use crate::file::{Measurement, PprofTarget};
 
-/// Of the namespace, the DaemonSet and its rights.
+/// Name of the namespace, the DaemonSet and its RBAC objects.
 const COLLECTOR: &str = "kube-burner-pprof-collector";
 const COLLECTOR_TIMEOUT_NS: u64 = 300_000_000_000;
 
-/// The profiles of one job.
+/// Collects the profiles of one job.
 pub(super) struct Pprof {
     job: String,
     start_unix_us: u64,
@@ -20,7 +21,7 @@ pub(super) struct Pprof {
     repeated: Vec<Profile>,
 }
 
-/// A call, and the beginning of the names of its files.
+/// The file name prefix of a profile and the call that fetches it.
 struct Profile(String, cluster::Call);
 
 impl Pprof {
@@ -51,7 +52,7 @@ impl Pprof {
         Ok(pprof)
     }
 
-    /// Ends the calls at intervals, and reports their profiles.
+    /// Stops the periodic calls and reports their profiles.
     pub(super) fn end_intervals(&mut self) -> Result<(), Failure> {
         for Profile(name, call) in std::mem::take(&mut self.repeated) {
             while let Some(reply) = call.next(0).transpose() {
@@ -74,7 +75,7 @@ impl Pprof {
         Ok(())
     }
 
-    /// One call for each target and pod.
+    /// Starts one call per target and pod.
     fn call(&self, times: cluster::CallTimes) -> Result<Vec<Profile>, Failure> {
         let mut all = Vec::new();
         for target in &self.targets {
@@ -85,7 +86,7 @@ impl Pprof {
 }
 
 impl PprofTarget {
-    /// A key would have to be copied into the pod.
+    /// Client certificates are not supported, because the key would have to be copied into the pod.
     pub(crate) fn has_certificate(&self) -> bool {
         !self.cert_file.is_empty() || !self.cert.is_empty()
     }
@@ -144,7 +145,7 @@ fn report(name: &str, profile: &[u8]) {
     workload::report_packed("pprof", label("file", name), |to| to.write_all(profile));
 }
 
-/// As in kube-burner, a job goes on without a profile.
+/// Turns a failure into a warning. As in kube-burner, a missing profile does not stop the job.
 fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
@@ -156,7 +157,7 @@ fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
     }
 }
 
-/// Starts a pod in the network of each node that has these labels. The pods stay until the run ends.
+/// Starts a host-network pod on each node that has these labels. The pods remain until the run ends.
 fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
     let level = label("pod-security.kubernetes.io/enforce", "privileged");
     cluster::create_namespace(COLLECTOR, &[level])?;

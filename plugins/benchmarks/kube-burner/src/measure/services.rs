@@ -1,4 +1,5 @@
-//! `Ready` of `serviceLatency`: from the first endpoint of a Service until a pod can connect to all its TCP ports.
+//! The `Ready` condition of `serviceLatency`: the time from a Service's first endpoint until a pod can connect to all
+//! its TCP ports.
 
 use std::{
     cell::RefCell,
@@ -17,9 +18,10 @@ use super::pod;
 const NAMESPACE: &str = "kube-burner-service-latency";
 const CHECKER: &str = "svc-checker";
 const IMAGE: &str = "quay.io/kube-burner/fedora-nc:latest";
-/// A Service that is called so long after it got its endpoint has no time: it may have been ready meanwhile.
+/// A Service that is first probed later than this after getting its endpoint has no sample: it may have become ready
+/// earlier.
 const LATE_NS: u64 = 1_000_000_000;
-/// Arguments: seconds to try, then each `host/port`.
+/// Arguments: the timeout in seconds, then each `host/port`.
 const SCRIPT: &str = r#"for to; do until timeout 0.2 bash -c ': </dev/tcp/$0' "$to" 2>/dev/null; do
     [ "$SECONDS" -lt "$0" ] || { echo "$to does not answer within svcTimeout" >&2; exit 1; }; sleep 0.05; done; done"#;
 
@@ -28,20 +30,20 @@ pub(super) struct Services(Rc<RefCell<Calls>>);
 struct Calls {
     services: Tracker,
     slices: Tracker,
-    /// Numbers of the trackers' events at the last look.
+    /// The trackers' event counts at the last poll.
     events: Option<[u64; 2]>,
-    /// Address of the checker's node.
+    /// IP address of the checker pod's node.
     node: String,
     timeout_s: u64,
-    /// Uids of the Services that were called, or that were there before the job.
+    /// UIDs of the Services that were already probed or existed before the job.
     known: BTreeSet<String>,
-    /// Each with the time at which it was made.
+    /// The probes, each with the time at which it was requested.
     calls: Vec<(u64, Result<cluster::Call, Failure>)>,
     late: u64,
 }
 
 impl Services {
-    /// Fails if the cluster's pods execute no commands, as on virtual nodes.
+    /// Fails if the cluster's pods cannot execute commands, as on virtual nodes.
     pub(super) fn start(selector: &str, timeout_ns: u64) -> Result<Self, Failure> {
         let node = start_checker()?;
         let follow = |kind: Kind, address: &str, captures: &[&str]| {
@@ -62,7 +64,7 @@ impl Services {
                 "/status/loadBalancer/ingress",
             ],
         )?;
-        // EndpointSlices have the labels of their Service.
+        // EndpointSlices inherit the labels of their Service.
         let slices = follow(
             Kind::new("discovery.k8s.io/v1", "EndpointSlice"),
             "/endpoints/0/addresses/0",
@@ -83,7 +85,7 @@ impl Services {
         Ok(Self(calls))
     }
 
-    /// Waits for the calls that are under way. Returns the times, and the number of Services that were to have one.
+    /// Waits for the running probes. Returns the latencies and the number of Services that should have a sample.
     pub(super) fn finish(&self) -> Result<(Vec<u64>, u64), Failure> {
         let mut calls = self.0.borrow_mut();
         calls.look();
@@ -100,7 +102,7 @@ impl Services {
         let mut times_ns = Vec::new();
         for (begin_ns, call) in calls.calls.drain(..) {
             match call.and_then(|call| workload::reply(&call)) {
-                // The host makes only some calls at a time, and this one has waited for its turn.
+                // The host limits concurrent calls, and this probe was queued for too long.
                 Ok(reply) if reply.begin_ns > begin_ns + LATE_NS => {}
                 Ok(reply) => times_ns.push(reply.end_ns.saturating_sub(begin_ns)),
                 Err(failure) if failure.code == "interrupted" => return Err(failure),
@@ -126,7 +128,7 @@ impl Calls {
             let stamp = object.stamps.get(at);
             stamp.map(|stamp| stamp.received_ns).filter(|ns| *ns > 0)
         };
-        // A later slice takes the place of an earlier one, whose Service may have been deleted and created anew.
+        // A later slice replaces an earlier one, whose Service may have been deleted and recreated.
         let with_endpoints: BTreeMap<_, _> = objects(&self.slices)
             .map(|slice| {
                 (
@@ -157,7 +159,7 @@ impl Calls {
     }
 }
 
-/// `host/port` for each address and TCP port.
+/// Returns `host/port` for each address and TCP port.
 fn targets(service: &Tracked, node: &str) -> Vec<String> {
     let list = |at| capture(service, at).as_array().cloned().unwrap_or_default();
     let host = |one: Value| one.get("ip").or_else(|| one.get("hostname")).cloned();
@@ -181,7 +183,7 @@ fn call(timeout_s: u64, targets: Vec<String>) -> Result<cluster::Call, Failure> 
     cluster::Call::exec(NAMESPACE, CHECKER, CHECKER, &command, workload::NOW)
 }
 
-/// Starts the pod that calls, which stays until the run ends. Returns the address of its node.
+/// Starts the checker pod, which remains until the run ends. Returns the IP address of its node.
 fn start_checker() -> Result<String, Failure> {
     let pod = pod::start(NAMESPACE, CHECKER, IMAGE, &["sleep", "inf"])?;
     workload::reply(&call(0, Vec::new())?)?;

@@ -9,13 +9,13 @@ fn the_burst_is_there_once_and_grows_again_while_nothing_is_asked() {
     };
     let mut limiter = Limiter::of(&job);
     let mut take = |now_ms: u64| limiter.take(now_ms * 1_000_000) / 1_000_000;
-    // Twenty rounds of one: the last is due after two seconds, as ten tokens come at five a second.
+    // 20 requests at once: the 10 beyond the burst get 5 tokens per second, so the last is scheduled at 2 s.
     let due: Vec<u64> = (0..20).map(|_| take(0)).collect();
     assert_eq!(due[9], 0);
     assert_eq!((due[10], due[19]), (200, 2000));
     assert_eq!(take(2300), 2300);
     assert_eq!(take(2300), 2400);
-    // The bucket is full again, and holds no more than its size.
+    // The bucket is full again, and holds no more than `burst` tokens.
     let due: Vec<u64> = (0..11).map(|_| take(60_000)).collect();
     assert_eq!((due[9], due[10]), (60_000, 60_200));
 }

@@ -44,7 +44,7 @@ fn an_alert_is_asked_about_the_time_of_a_job() {
         over(&instant, 0, 150 * s, 160 * s),
         "last_over_time((up)[1s:1s] offset 10s)"
     );
-    // Metrics have seconds.
+    // For metrics, `elapsed` is in seconds.
     let metric = Query {
         query: "rate(x{at=\"{{.PLACE}}\"}[{{.elapsed}}])".to_owned(),
         ..Query::default()

@@ -9,7 +9,7 @@ fn checked(key: &str, value: &str) -> Result<Check, String> {
     })
 }
 
-/// All filters of kube-burner 2.7.3, its documentation and kube-burner-ocp.
+/// Covers all filters in kube-burner 2.7.3, its documentation and kube-burner-ocp.
 #[test]
 fn published_filters_are_understood() {
     let ready = "/status/conditions/[type=Ready]/status";

@@ -2,7 +2,7 @@ use serde_json::json;
 
 use super::*;
 
-/// The numbers that kube-burner 2.7.3 computes from the same configurations.
+/// The expected values are those that kube-burner 2.7.3 computes for the same configurations.
 #[test]
 fn steps_grow_as_in_kube_burner() {
     for (pattern, expected) in [

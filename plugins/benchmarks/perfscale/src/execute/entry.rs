@@ -1,4 +1,4 @@
-//! Creates the objects of one entry of a workload in one iteration, and replaces them during churn.
+//! Creates the objects of one workload entry in one iteration, and replaces them during churn.
 
 use kperf_sdk::benchmark::prelude::*;
 use workload::{Group, GroupOptions, Pace, Problems, changes, label, manifest, ms};
@@ -7,10 +7,10 @@ use crate::file::Churn;
 use crate::manifest::{ENTRY_LABEL, WORKLOAD_LABEL, entry_name};
 use crate::plan::{ObjectPlan, WorkloadPlan};
 
-/// One entry of a workload in one iteration.
+/// The objects of one workload entry in one iteration.
 pub(super) struct Entry<'p> {
     pub(super) plan: &'p ObjectPlan,
-    /// Value of the label that marks the entry's objects.
+    /// Value of the label that identifies these objects.
     name: String,
     pub(super) group: Group,
 }
@@ -39,7 +39,7 @@ impl<'p> Entry<'p> {
             kind: &plan.kind,
             readiness: &plan.readiness,
             namespace: &plan.namespace(iteration),
-            // The selector includes the run's id, because cluster-scoped objects of other runs may exist.
+            // The selector includes the run ID, because cluster-scoped objects of other runs may exist.
             selector: &format!(
                 "{WORKLOAD_LABEL}={},{ENTRY_LABEL}={name}",
                 workload.run_id()
@@ -84,7 +84,7 @@ impl<'p> Entry<'p> {
         Ok(())
     }
 
-    /// Replaces objects in cycles until one ends after `end_ns`. Returns the number of additional objects.
+    /// Replaces objects in cycles until a cycle ends after `end_ns`. Returns the number of additional objects created.
     pub(super) fn churn(
         &mut self,
         churn: &Churn,

@@ -1,6 +1,7 @@
 use super::*;
 
-/// Returns the answer and the number of steps. `holds` is called with the rate and the number of the step.
+/// Returns the highest passing rate and the number of steps. `passes` is called with the rate and the index of the
+/// step.
 fn search(from: f64, to: f64, holds: impl Fn(f64, u32) -> bool) -> (Option<f64>, u32) {
     let mut rates = Rates::new(from, to, 0.03);
     while let Some(rate) = rates.next() {
@@ -28,7 +29,7 @@ fn any_capacity_is_found_within_the_precision() {
     }
 }
 
-/// Other work takes up the machine for two of every seven steps, whatever the rate.
+/// Simulates interference that fails two of every seven steps, regardless of the rate.
 #[test]
 fn bad_moments_do_not_bound_the_answer() {
     for offset in 0..7 {
@@ -98,7 +99,7 @@ fn a_search_goes_down_to_the_lowest_rate() {
 fn a_search_without_an_answer_ends() {
     assert_eq!(search(100.0, 1000.0, |_, _| true).0, Some(1000.0));
     assert_eq!(search(100.0, 1000.0, |_, _| false).0, None);
-    // The first rate is also the last one allowed.
+    // `from` is clamped to `to`, so there is only one step.
     assert_eq!(search(500.0, 10.0, |_, _| true), (Some(10.0), 1));
 }
 

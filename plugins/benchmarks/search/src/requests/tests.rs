@@ -41,7 +41,7 @@ fn there_are_clients_for_the_times_that_limits_allow() {
         load.at(rate, 5).pointer("/specs/0/client").cloned()
     };
     assert_eq!(clients(&config, 10.0), Some(json!(100)));
-    // A client that waits must not keep the next request from being sent.
+    // A waiting client must not delay the next request.
     assert_eq!(clients(&config, 0.2), Some(json!(10)));
     let chosen = Config {
         clients: Some(5),
@@ -55,14 +55,14 @@ fn requests_that_pile_up_are_told_from_slow_ones() {
     let backlog = |unanswered: f64, halfway: f64| {
         Backlog::new(&[Some(unanswered), Some(0.0), Some(halfway)], 1000.0, 5.0)
     };
-    // Each request takes half a second, so that 500 are always under way.
+    // Each request takes half a second, so 500 are always in flight.
     assert!(!backlog(500.0, 500.0).piles_up());
-    // The rate is 2 % higher than what the server can take.
+    // The rate is 2% above the server's capacity.
     assert!(backlog(100.0, 50.0).piles_up());
-    // The same rate, after a pause at the beginning.
+    // The same rate, after a stall at the start.
     assert!(backlog(600.0, 550.0).piles_up());
     assert!(!backlog(5.0, 1.0).piles_up());
-    // One of a few requests is no pile.
+    // A single pending request at a low rate is not a backlog.
     let few = Backlog::new(&[Some(1.0), None, Some(0.0)], 0.3, 60.0);
     assert!(!few.piles_up());
     let one_unsent = Backlog::new(&[Some(1.0), Some(1.0), Some(1.0)], 20.0, 5.0);

@@ -14,7 +14,7 @@ fn objects_take_lines_and_columns_do_not() {
   "d": {},
   "e": []
 }"#;
-    // The result is the same in whatever parts the text arrives.
+    // The output does not depend on how the input is chunked.
     for size in [1, 7, json.len()] {
         let mut text = Indented::new(Vec::new());
         for part in json.as_bytes().chunks(size) {

@@ -27,7 +27,7 @@ fn suite(text: &str) -> Suite {
     }
 }
 
-/// All characters below U+10000, and some above.
+/// Covers all characters below U+10000 and a few above.
 #[test]
 fn any_text_comes_back_as_it_is_printed() {
     let all: String = (0..=0xffff_u32)

@@ -17,7 +17,7 @@ fn values_survive_the_way_through_a_path() {
         ("a?b#c&d", "zone/a%3Fb%23c%26d"),
         ("ü", "zone/%C3%BC"),
         ("a\\b\"\n", "zone/a%5Cb%22%0A"),
-        // Standard base64 would give `+` and `/`, which the gateway refuses.
+        // Standard base64 would produce `+` and `/`, which the Pushgateway rejects.
         ("/??>", "zone@base64/Lz8_Pg"),
     ] {
         let labels = BTreeMap::from([("zone".to_owned(), value.to_owned())]);

@@ -2,7 +2,7 @@ use hdrhistogram::serialization::{Serializer, V2DeflateSerializer};
 
 use super::*;
 
-/// A histogram as the host reports it.
+/// Builds a histogram as the host reports it.
 pub(crate) fn reported(values_ns: &[u64]) -> report::Histogram {
     let mut hdr = Histogram::<u64>::new_with_bounds(1, 3_600_000_000_000, 3).unwrap();
     for value_ns in values_ns {

@@ -23,7 +23,7 @@ fn network_metrics_have_labels_of_their_own() {
     );
     assert!(text("bandwidth").contains("{label_client_worker="));
 
-    // The gateway would replace the samples' own values.
+    // The Pushgateway would overwrite the samples' own values.
     let mut exposition = Exposition::default();
     exposition.grouping.insert("path".to_owned());
     let metric = metric("network_bandwidth");

@@ -22,7 +22,7 @@ fn a_log_that_is_newest_first_is_sorted_or_refused() {
 
 #[test]
 fn a_log_that_is_longer_than_what_is_read_ahead_is_sent_to_its_end() {
-    // Nine of ten lines are left out.
+    // Nine out of ten lines are skipped.
     let line = |n: u32| match n % 10 {
         0 => format!("{n} GET /readyz\n"),
         _ => format!("{n} POST /api/v1/pods\n"),

@@ -30,7 +30,7 @@ fn an_event_is_found_in_what_stands_around_it() {
     for (line, count) in [
         // Log shippers change the order of the keys.
         (event.to_owned(), 1),
-        // From `oc adm node-logs`, from exports of CloudWatch to S3, and from the logs of containers.
+        // From `oc adm node-logs`, CloudWatch exports to S3, and container logs.
         (format!("master-0 {event}"), 1),
         (format!("2026-03-02T09:00:00.000Z {event}"), 1),
         (format!("2026-03-02T09:00:00.0Z stdout F {event}"), 1),

@@ -1,4 +1,4 @@
-//! Values of pipelines: fields, variables, functions.
+//! Evaluates pipelines: fields, variables and function calls.
 
 use serde_json::Value;
 
@@ -9,7 +9,7 @@ use crate::functions::part_of_text;
 use crate::truth::{is_true, type_name};
 use crate::{MissingKey, Template, builtins};
 
-/// Functions that ask whether there is a value, or which.
+/// Functions that only test a value or its presence. Passing them a missing key is not reported.
 const ASKING: [&str; 16] = [
     "all",
     "and",
@@ -30,7 +30,7 @@ const ASKING: [&str; 16] = [
 ];
 
 impl<'t, 'd> Run<'t, 'd> {
-    /// The value of a pipeline. Also sets the variables that the pipeline declares.
+    /// Evaluates a pipeline, and sets the variables that it declares.
     pub(super) fn pipe(&mut self, pipe: &'t Pipe) -> Result<Item<'d>> {
         let value = self.commands(pipe)?;
         for name in &pipe.variables {
@@ -58,7 +58,7 @@ impl<'t, 'd> Run<'t, 'd> {
         Ok(value.unwrap_or_else(|| Item::of(Value::Null)))
     }
 
-    /// `piped` is the result of the command before, and becomes the last argument.
+    /// `piped` is the result of the previous command, and becomes the last argument.
     fn command(&mut self, command: &'t Command, piped: Option<Item<'d>>) -> Result<Item<'d>> {
         let first = &command.first;
         if let Term::Function(name) = &first.term {
@@ -111,7 +111,7 @@ impl<'t, 'd> Run<'t, 'd> {
         }
     }
 
-    /// Follows a path such as `.a.b` from a value. A missing field is nil, and so are all fields inside it.
+    /// Resolves a field path such as `.a.b` on a value. A missing field is nil, and so are all fields below it.
     fn fields(
         &mut self,
         at: usize,
@@ -123,7 +123,7 @@ impl<'t, 'd> Run<'t, 'd> {
             let next = match item.value() {
                 Value::Object(_) => item.part(|value| value.get(key)),
                 Value::Null if !matches!(item, Item::Borrowed(_)) => None,
-                // A null in the data itself: Go reports a nil pointer.
+                // An explicit null in the input data: Go reports a nil pointer.
                 Value::Null => {
                     let message = format!("can't evaluate field {key} of null");
                     return Err(Located::new(at, message));
@@ -221,7 +221,7 @@ impl<'t, 'd> Run<'t, 'd> {
         dot.unwrap_or_else(|| Item::of(Value::Null))
     }
 
-    /// Notes a missing argument of a function, because the function's result is printed, or made of nothing.
+    /// Records a missing function argument, because the function either prints it or computes its result without it.
     pub(super) fn note_missing(&mut self, function: &str, argument: &Operand, item: &Item<'d>) {
         let prints = matches!(
             function,
@@ -244,7 +244,7 @@ impl<'t, 'd> Run<'t, 'd> {
     }
 }
 
-/// Number of steps that making a value costs.
+/// Returns the number of steps charged for creating a value.
 fn cost(value: &Value) -> u64 {
     match value {
         Value::String(text) => text.len() as u64 / 16,

@@ -1,14 +1,14 @@
-//! Reads the arguments of functions.
+//! Accessors and conversions for function arguments.
 
 use serde_json::{Map, Number, Value};
 
 use crate::print::print;
 use crate::truth::type_name;
 
-/// Longest list, and longest text in bytes, that a function may make.
+/// Maximum length of a list, or of a string in bytes, that a function may return.
 pub(super) const MAX_LENGTH: usize = 4 * 1024 * 1024;
 
-/// The argument with this index; null if there is none.
+/// Returns the argument at `index`, or null if there is none.
 pub(super) fn argument(arguments: &[Value], index: usize) -> &Value {
     arguments.get(index).unwrap_or(&Value::Null)
 }
@@ -34,7 +34,7 @@ pub(super) fn map(value: &Value) -> Result<&Map<String, Value>, String> {
         .ok_or_else(|| format!("a dict is needed, not a value of type {}", type_name(value)))
 }
 
-/// The text that Go's `%v` prints for a value.
+/// Formats a value like Go's `%v`.
 pub(super) fn text(value: &Value) -> Result<String, String> {
     let mut out = String::new();
     print(&mut out, value, MAX_LENGTH)

@@ -1,8 +1,8 @@
-//! ClusterLoader2's template functions, under its names.
+//! ClusterLoader2's template functions, with their original names.
 //!
-//! As in ClusterLoader2, numbers are `float64` inside, and strings that look like numbers count as numbers. Where it
-//! panics, there is an error here. Random functions depend only on the caller's seed, so that a run can be repeated;
-//! their values differ from those of Go's generator.
+//! As in ClusterLoader2, numbers are `float64` internally, and numeric strings are accepted as numbers. Inputs that
+//! make ClusterLoader2 panic return an error. Random functions depend only on the caller's seed, so that runs are
+//! reproducible; their values differ from those of Go's generator.
 
 use std::borrow::Cow;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -19,7 +19,7 @@ use crate::print::print;
 use crate::printf::quote;
 use crate::truth::{integer, type_name};
 
-/// All functions of ClusterLoader2. `read_file` gets the path as written in the template.
+/// Returns all ClusterLoader2 functions. `read_file` receives the path as written in the template.
 pub fn functions(seed: u64, read_file: Arc<ReadFile>) -> Functions {
     let mut functions = Functions::new();
     numbers(&mut functions);
@@ -40,7 +40,7 @@ pub fn functions(seed: u64, read_file: Arc<ReadFile>) -> Functions {
 fn to_float(value: &Value) -> Result<f64, String> {
     match value {
         Value::Number(number) => number.as_f64(),
-        // `parse` refuses surrounding spaces, as Go does, and the filter refuses words such as `inf`.
+        // `parse` rejects surrounding spaces, as Go does, and the filter rejects words such as `inf`.
         Value::String(text) => without_separators(text)
             .parse()
             .ok()
@@ -66,7 +66,7 @@ fn without_separators(text: &str) -> Cow<'_, str> {
     Cow::Borrowed(text)
 }
 
-/// Converts like Go's `int(value)`, where Go defines the result.
+/// Converts like Go's `int(value)`, for the range in which Go defines the result.
 #[expect(
     clippy::cast_possible_truncation,
     reason = "the range is checked first"
@@ -174,7 +174,7 @@ fn lists_and_texts(functions: &mut Functions) {
     functions.insert("Lowercase", Arity::exactly(1), |arguments| {
         Ok(string(argument(arguments, 0))?.to_lowercase().into())
     });
-    // Writes a mapping or a list of the data as YAML on one line.
+    // Formats a map or a list as single-line YAML.
     functions.insert("StructuralData", Arity::exactly(1), |arguments| {
         Ok(match argument(arguments, 0) {
             Value::String(text) => text.trim().into(),
@@ -203,8 +203,8 @@ fn lists_and_texts(functions: &mut Functions) {
     });
 }
 
-/// Writes a text as YAML, with a line break at the end: without quotes if it can still be read as the same text, else
-/// with quotes, and several lines as a block.
+/// Formats a string as a YAML scalar with a trailing newline: plain if it parses back to the same string, otherwise
+/// quoted. A multi-line string becomes a block scalar.
 fn yaml_scalar(text: &str) -> String {
     let odd = |c: char| c.is_control() || c == '\u{2028}' || c == '\u{2029}' || c == '\u{feff}';
     if text.contains('\n') {
@@ -238,7 +238,7 @@ fn yaml_scalar(text: &str) -> String {
     format!("'{}'\n", text.replace('\'', "''"))
 }
 
-/// True if a YAML reader would take the text for a number, a boolean, null or a date.
+/// Returns true if a YAML parser would read the unquoted text as a number, boolean, null or date.
 fn means_something_else(text: &str) -> bool {
     let lower = text.to_ascii_lowercase();
     let word = matches!(

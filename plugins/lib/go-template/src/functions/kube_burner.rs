@@ -1,4 +1,4 @@
-//! kube-burner's template functions: those of sprig, its own, and those that kube-burner-ocp adds for its workloads.
+//! kube-burner's template functions: sprig's, its own, and the functions that kube-burner-ocp adds for its workloads.
 
 use std::{
     collections::BTreeMap,
@@ -57,7 +57,8 @@ const TABLE: [(&str, usize, Call); 6] = [
     }),
 ];
 
-/// All functions of kube-burner. `read_file` gets the path as written in the template, only once for each file.
+/// Returns all kube-burner functions. `read_file` receives the path as written in the template, and is called once per
+/// file.
 pub fn functions(outside: &Outside, read_file: Arc<ReadFile>) -> Functions {
     let mut functions = sprig::functions(outside);
     for (name, count, call) in TABLE {
@@ -77,7 +78,7 @@ pub fn functions(outside: &Outside, read_file: Arc<ReadFile>) -> Functions {
     functions
 }
 
-/// Number of ways to choose `k` of `n`.
+/// Returns the binomial coefficient: the number of ways to choose `k` of `n` elements.
 fn binomial(n: i64, k: i64) -> Option<i64> {
     let fewer = k.min(n.checked_sub(k)?);
     if fewer < 0 {
@@ -88,7 +89,7 @@ fn binomial(n: i64, k: i64) -> Option<i64> {
     })
 }
 
-/// The choice of `k` out of `n` numbers with this index, in ascending order.
+/// Returns the combination of `k` out of `n` numbers that has this index, in ascending order.
 fn combination(mut index: i64, n: i64, k: i64) -> Option<Vec<i64>> {
     let is_there = (0..binomial(n, k)?).contains(&index) && usize::try_from(n).ok()? <= MAX_LENGTH;
     let mut left = is_there.then_some(k)?;
@@ -97,7 +98,7 @@ fn combination(mut index: i64, n: i64, k: i64) -> Option<Vec<i64>> {
         if left == 0 {
             break;
         }
-        // Number of choices that begin with this number.
+        // Number of combinations that start with this number.
         let with = binomial(n - number - 1, left - 1)?;
         if index < with {
             chosen.push(number);

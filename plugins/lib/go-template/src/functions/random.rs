@@ -1,4 +1,4 @@
-//! Random numbers that depend only on their seed.
+//! Deterministic pseudo-random numbers.
 
 use kperf_splitmix::SplitMix64;
 
@@ -10,7 +10,7 @@ impl Random {
         Self(SplitMix64::new(seed))
     }
 
-    /// A number from 0 to `count - 1`, all equally likely.
+    /// Returns a uniformly distributed number from 0 to `count - 1`.
     pub(super) fn below(&mut self, count: u64) -> u64 {
         self.0.below(count)
     }
@@ -22,7 +22,7 @@ impl Random {
         )
     }
 
-    /// A random text. The alphabet must be ASCII.
+    /// Returns a random string. The alphabet must be ASCII.
     pub(super) fn text_of(&mut self, alphabet: &[u8], length: usize) -> String {
         (0..length)
             .map(|_| {
@@ -32,7 +32,7 @@ impl Random {
             .collect()
     }
 
-    /// A number from `low` to `high`, both included.
+    /// Returns a number from `low` to `high`, inclusive.
     pub(super) fn between(&mut self, low: i64, high: i64) -> i64 {
         if low >= high {
             return low;
@@ -42,7 +42,7 @@ impl Random {
     }
 }
 
-/// Makes a seed from a text, with FNV-1a.
+/// Hashes a string into a seed with FNV-1a.
 pub(super) fn seed_of(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
         (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3)

@@ -1,8 +1,8 @@
-//! Sprig's template functions, under its names: <https://masterminds.github.io/sprig/>, version 3.3.
+//! Sprig's template functions (version 3.3), with their original names: <https://masterminds.github.io/sprig/>.
 //!
-//! As in sprig, numbers are `int64` inside, and texts that are not numbers count as 0. Random functions depend only on
-//! the caller's seed, so that a run can be repeated. Time zones can only be UTC or an offset. Results that are not text,
-//! such as the bytes of an image, are errors.
+//! As in sprig, numbers are `int64` internally, and non-numeric strings convert to 0. Random functions depend only on
+//! the caller's seed, so that runs are reproducible. Time zones must be UTC or a fixed offset. Results that are not
+//! valid UTF-8, such as the bytes of an image, are errors.
 
 mod coding;
 mod lists;
@@ -31,16 +31,16 @@ use super::{
     arguments::{argument, string},
 };
 
-/// What templates can learn about their surroundings.
+/// The external state that template functions can access.
 #[derive(Clone)]
 pub struct Outside {
     /// Seed of the random functions.
     pub seed: u64,
-    /// The present time, in nanoseconds since 1970.
+    /// Returns the current time, in nanoseconds since the Unix epoch.
     pub now: Arc<dyn Fn() -> u64 + Send + Sync>,
     /// Environment variables.
     pub environment: Arc<BTreeMap<String, String>>,
-    /// Names that templates asked for and `environment` lacks.
+    /// Names of the variables that templates read but `environment` does not contain.
     pub unknown: Arc<Mutex<BTreeSet<String>>>,
 }
 
@@ -66,13 +66,13 @@ const TABLES: [Table; 10] = [
     versions::TABLE,
 ];
 
-/// The name of a function with one text as argument and result, and the function.
+/// A named function that maps one string to another.
 type OfText = (&'static str, fn(&str) -> String);
 
 const OF_TEXT: [&[OfText]; 3] = [words::OF_TEXT, paths::OF_TEXT, coding::OF_TEXT];
 
-/// Other names of functions. With `must` in its name, a function ends the template with an error where sprig's plain
-/// one panics or returns nothing.
+/// Alternative function names. In sprig, a `must` variant fails the template with an error where the plain function
+/// panics or returns nothing.
 const ALIASES: &[(&str, &[&str])] = &[
     ("max", &["biggest"]),
     ("trimAll", &["trimall"]),
@@ -115,7 +115,7 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("regexSplit", &["mustRegexSplit"]),
 ];
 
-/// These functions change the mapping that they are given, because Go's mappings are shared.
+/// Functions that mutate their map argument, because Go maps are references.
 const CHANGING: &[&str] = &[
     "set",
     "unset",
@@ -197,7 +197,7 @@ fn add_environment(functions: &mut Functions, outside: Outside) {
                 .and_then(|name| name.split_once('}'))
             {
                 Some(braced) => braced,
-                // Special variables such as `$$` have names of one character.
+                // Special variables such as `$$` have single-character names.
                 None if after.starts_with(|mark: char| "*#$@!?-".contains(mark)) => {
                     after.split_at(1)
                 }
@@ -215,7 +215,8 @@ fn add_environment(functions: &mut Functions, outside: Outside) {
     });
 }
 
-/// A field or method of a time or a version, which are both texts here: `now.Unix`, `(semver "1.2.3").Major`.
+/// Evaluates a field or method of a time or a version, which are both represented as strings: `now.Unix`,
+/// `(semver "1.2.3").Major`.
 pub(crate) fn part_of_text(value: &Value, key: &str) -> Option<Value> {
     let text = value.as_str()?;
     moments::part(text, key).or_else(|| versions::part(text, key))

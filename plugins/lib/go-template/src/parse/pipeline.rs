@@ -1,4 +1,4 @@
-//! Pipelines: declarations, commands and their operands.
+//! Parses pipelines: declarations, commands and their operands.
 
 use serde_json::Value;
 
@@ -8,7 +8,7 @@ use crate::error::Located;
 use crate::lex::Kind;
 use crate::{builtins, literal};
 
-/// True for `env .name` and `printf "X_%s" .a | env`, but not for `env "HOME"`.
+/// Returns true for `env .name` and `printf "X_%s" .a | env`, but not for `env "HOME"`.
 fn asks_for_computed_name(commands: &[Command]) -> bool {
     let is_text = |operand: &Operand| matches!(operand.term, Term::Literal(_));
     let mut before = None;
@@ -63,7 +63,7 @@ impl Parser<'_> {
         Ok(pipe)
     }
 
-    /// Reads `$x :=` or `$x =`; in a range also `$i, $v :=`.
+    /// Parses `$x :=` or `$x =`; in a `range`, also `$i, $v :=`.
     fn declarations(&mut self, pipe: &mut Pipe, context: &str) -> Result<(), Located> {
         while self.peek_word().kind == Kind::Variable {
             let variable = self.peek();

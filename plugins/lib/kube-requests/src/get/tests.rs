@@ -1,7 +1,7 @@
 use super::*;
 use kperf_sdk::testing;
 
-/// The path of all requests. Their series is named after it.
+/// Returns the path of the requests, and checks that their series is named after it.
 fn path<const STALE: bool>(config: Value) -> String {
     let opened = testing::open::<Get<STALE>>(config).unwrap();
     let (requests, _) = opened.next(2).unwrap();

@@ -1,7 +1,7 @@
 use super::*;
 use kperf_sdk::testing;
 
-/// The path of all requests. Their series is named after it.
+/// Returns the path of the requests, and checks that their series is named after it.
 fn path<const STALE: bool>(config: Value) -> Result<String, Failure> {
     let opened = testing::open::<List<STALE>>(config)?;
     let (requests, done) = opened.next(3).unwrap();

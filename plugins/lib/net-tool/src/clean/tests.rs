@@ -13,7 +13,7 @@ fn what_kubectl_puts_before_lines_is_taken_off() {
     }
     let noted = "Defaulted container\n[pod/x/c] {\n[pod/x/c] }\n";
     assert_eq!(clean(noted), "Defaulted container\n{\n}\n");
-    // Only some lines begin with a time, so that it may be the tool's own.
+    // Only some lines start with a timestamp, so the tool itself may have printed it.
     let own = "2026-03-02T09:00:04Z started\nConnecting\n";
     assert_eq!(clean(own), own);
 }

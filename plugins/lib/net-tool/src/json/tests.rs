@@ -10,7 +10,7 @@ fn lines_of_another_stream_are_taken_out_of_an_object() {
     for line in [r#"time="09:00" msg="a {b}""#, r#"W0302 no file "a": b"#] {
         assert_eq!(scan(&mixed.replace("warning: slow", line)), found, "{line}");
     }
-    // Damaged lines of the object itself are not left out.
+    // Corrupt lines of the object itself are not skipped.
     for damaged in ["\"a\": [", "1 }", "x: \"y\"", "no line feed  \"b\": 2,"] {
         assert!(
             scan(&mixed.replace("warning: slow", damaged))
@@ -45,7 +45,7 @@ fn an_object_on_the_line_of_an_error_is_found() {
 
 #[test]
 fn neither_depth_nor_repetition_overwhelms() {
-    // If a new search began at each line, these would take forever.
+    // These inputs would take quadratic time if the scan restarted at each line.
     assert!(scan(&"{\"a\":".repeat(1_000_000)).broken.is_some());
     assert!(scan(&"{\"a\":\n".repeat(1_000_000)).broken.is_some());
     assert!(

@@ -34,7 +34,7 @@ fn schedules_are_kept_and_no_pace_has_no_times() {
 
 #[test]
 fn nothing_drifts() {
-    // A third of a nanosecond an action does not add up.
+    // The rounding error of a third of a nanosecond per action must not accumulate.
     let pace = Pace::new(3000.0, 1, false);
     for i in [3_u64, 3_000_000, 3_000_000_000] {
         assert_eq!(pace.intended_ns(i, 0), Some(i / 3 * 1_000_000));

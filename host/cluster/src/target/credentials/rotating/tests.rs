@@ -1,6 +1,6 @@
 use super::*;
 
-/// Hands out what is sent to it and says when it is gone.
+/// Returns the values that are sent to it, and closes `_drop_signal` when it is dropped.
 struct Scripted {
     values: mpsc::Receiver<Result<&'static str, String>>,
     _gone: mpsc::Sender<()>,
@@ -50,11 +50,11 @@ fn renewal_replaces_failure_keeps_and_drop_ends_the_thread() {
 
     drop(rotating);
     drop(say);
-    // Ends only when the thread has dropped the script.
+    // Returns only after the thread has dropped the source.
     assert!(ended.recv().is_err());
 }
 
-/// Counts refusals.
+/// Counts the refreshes that a 401 triggered.
 struct Counting(u32);
 
 impl Rotate for Counting {

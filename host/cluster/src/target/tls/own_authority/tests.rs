@@ -4,7 +4,7 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 
 use super::*;
 
-/// A certificate for `server` that signs itself.
+/// Creates a self-signed certificate for the host name `server`.
 fn certificate(is_ca: IsCa, last_year: i32) -> CertificateDer<'static> {
     let mut params = CertificateParams::new(vec!["server".to_owned()]).unwrap();
     params.is_ca = is_ca;

@@ -14,7 +14,7 @@ fn a_record_brings_the_pool_back() {
     assert_eq!(recorded(&json!({})), None);
 }
 
-/// Delays and effects of the stages are KWOK's own. This only checks that none is lost.
+/// The delays and effects of the stages are KWOK's own. This test only checks that no stage is missing.
 #[test]
 fn the_stages_are_those_of_kperf() {
     let names: Vec<&str> = STAGES
@@ -76,7 +76,7 @@ fn controllers_share_the_nodes_and_nothing_of_two_pools_is_the_same_object() {
     );
     let pod = &set["spec"]["template"]["spec"];
     assert!(pod["affinity"].is_null());
-    // The Pod Security level `restricted` demands these.
+    // The `restricted` Pod Security level requires these settings.
     assert_eq!(pod["securityContext"]["runAsNonRoot"], true);
     assert_eq!(
         pod["securityContext"]["seccompProfile"]["type"],

@@ -9,7 +9,7 @@ fn origin() -> Origin {
     }
 }
 
-/// All fields of a block, read with [`Fields`].
+/// All fields of a block, read with [`FieldReader`].
 fn fields(block: &[u8]) -> Vec<(String, String)> {
     let text = |text: Text| String::from_utf8(text.decode().unwrap().into_owned()).unwrap();
     let mut fields = Fields::new(block).unwrap();
@@ -54,8 +54,8 @@ fn a_request_reads_back_as_it_was() {
         let last = ("if-match".to_owned(), "\"5\"".to_owned());
         assert_eq!(fields(&with_own).last(), Some(&last));
         let secret = block.iter().position(|&byte| byte == 0x1f).unwrap();
-        // The index of `authorization`, 23, is split into 15 in the first byte and the rest in the second. The first byte
-        // also says "never indexed".
+        // The index of `authorization`, 23, is split into 15 in the first byte and the remainder in the second. The
+        // first byte also marks the field as "never indexed".
         assert_eq!(block[secret + 1], 23 - 15);
     }
 }

@@ -1,4 +1,4 @@
-//! Feeds a server's frames to the client, and checks how it reacts.
+//! Feeds server frames to the client's state machine, and checks its reaction.
 
 use std::{cell::RefCell, rc::Rc};
 
@@ -16,7 +16,7 @@ struct Notes {
 
 impl Notes {
     fn lines(&self) -> Vec<String> {
-        // Join pieces of a body, which may be split anywhere.
+        // Join the chunks of a body, which may be split anywhere.
         let mut out: Vec<String> = Vec::new();
         for line in self.lines.borrow().iter() {
             match (out.last_mut(), line.strip_prefix("data ")) {
@@ -339,8 +339,8 @@ fn goaway_spares_what_the_server_has_seen() {
         let payload = [&last.to_be_bytes()[..], &0_u32.to_be_bytes(), b"drain"].concat();
         frame(kind::GOAWAY, 0, 0, &payload)
     };
-    // Servers that shut down gracefully send two GOAWAYs: first with the highest stream number, then with the last stream that
-    // they will finish.
+    // A server that shuts down gracefully sends two GOAWAYs: the first with the highest stream ID, the second with the
+    // last stream that the server will finish.
     machine.receive(&goaway(0x7fff_ffff)).unwrap();
     assert!(!machine.is_usable());
     assert_eq!(machine.room(), 0);
@@ -689,7 +689,7 @@ fn the_whole_connection_can_be_given_up() {
     assert_eq!(goodbye.3, b"\0\0\0\0\0\0\0\x01why");
 }
 
-/// Random frames must not cause a panic, and each receiver ends at most once.
+/// Random frames must not cause a panic, and each stream ends at most once.
 #[test]
 fn garbage_never_panics() {
     let mut state = 7_u64;

@@ -9,7 +9,7 @@ async fn an_abandoned_sleep_does_not_end_the_next_one() {
     let ms = Duration::from_millis;
     for (abandoned, next) in [(1, 20), (3_600_000, 40)] {
         let long = timer.sleep_until(start + ms(abandoned));
-        // Poll the sleep once, so that the thread receives its time.
+        // Poll the sleep once, so that the thread receives its deadline.
         tokio::select! {
             biased;
             ended = long => ended.unwrap(),

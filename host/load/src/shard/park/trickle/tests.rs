@@ -2,7 +2,7 @@ use super::*;
 
 const SLOW: Duration = Duration::from_millis(400);
 
-/// The pauses of 1000 turns, while the server sends so many bytes a microsecond, 4 KiB at a time.
+/// The pauses of 1000 iterations, while the server sends `bytes_per_us` bytes per microsecond in chunks of 4 KiB.
 fn pauses(bytes_per_us: usize, fast: Duration) -> Vec<Duration> {
     let (mut trickle, mut pause) = (Trickle::new(), Duration::ZERO);
     let turn = |turn| {

@@ -50,6 +50,6 @@ fn readings_go_without_outputs_that_are_too_large() {
     assert_eq!(tasks[0].readings, run.tasks[0].readings);
     assert!(tasks[0].stdout.is_empty() && tasks[0].stderr.is_empty());
     assert!(tasks[0].clipped);
-    // Where nothing was read the output says why.
+    // A task without readings retains its output, which explains the failure.
     assert_eq!(tasks[1], run.tasks[1]);
 }

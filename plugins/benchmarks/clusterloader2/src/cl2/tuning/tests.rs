@@ -76,7 +76,7 @@ fn random_gaps_have_the_mean_and_the_shape_asked_for() {
         expected_per_second: 10.0,
     });
     assert!((0.097..0.103).contains(&mean(&exponential)));
-    // A share of e^-1 of exponential gaps is longer than the mean.
+    // A fraction e^-1 of exponential intervals is longer than the mean.
     let longer = exponential.iter().filter(|&&gap| gap > 0.1).count();
     assert!((7_100..7_620).contains(&longer), "{longer}");
 }
@@ -84,15 +84,15 @@ fn random_gaps_have_the_mean_and_the_shape_asked_for() {
 #[test]
 fn a_bucket_is_shared_over_time() {
     let mut bucket = TokenBucket::new(2.0, 3);
-    // Three saved tokens at once, then two a second.
+    // A burst of three tokens, then two per second.
     assert_eq!([0; 5].map(|at| bucket.take(1, at)), [0, 0, 0, SEC / 2, SEC]);
-    // Two tokens were taken in advance, so that none is left at 1 s.
+    // Two tokens were reserved in advance, so none is left at 1 s.
     assert_eq!([SEC; 2].map(|at| bucket.take(1, at)), [SEC / 2, SEC]);
-    // After a long time the bucket is full, and holds no more than its size.
+    // After a long idle period the bucket is full, capped at the burst size.
     assert_eq!([100 * SEC; 3].map(|at| bucket.take(2, at)), [0, 0, SEC]);
 }
 
-/// As `Execute` in ClusterLoader2's `qps_load.go`, `time_limited.go` and `stepped_load.go`.
+/// Matches `Execute` in ClusterLoader2's `qps_load.go`, `time_limited.go` and `stepped_load.go`.
 #[test]
 fn a_phase_lasts_until_the_sleep_after_its_last_action() {
     let stepped = Tuning::Stepped {

@@ -1,8 +1,8 @@
-//! Latencies of requests, from the API servers' own histograms, with ClusterLoader2's definitions.
+//! API request latencies from the API servers' histograms, using ClusterLoader2's definitions.
 //!
-//! They are those of ClusterLoader2's `APIResponsivenessPrometheus` with `useSimpleLatencyQuery`: Prometheus'
-//! `histogram_quantile` over the time of the measurement, by resource, subresource, verb and scope. The limits are
-//! Kubernetes' own: 1 s for a call about one object, 30 s for others.
+//! The definitions match `APIResponsivenessPrometheus` with `useSimpleLatencyQuery`: Prometheus' `histogram_quantile`
+//! over the duration of the measurement, by resource, subresource, verb and scope. The thresholds are the Kubernetes
+//! SLOs: 1 s for single-object calls and 30 s for other calls.
 
 use std::{cmp::Reverse, collections::BTreeMap, fmt};
 
@@ -13,10 +13,10 @@ use serde_json::Value;
 use crate::cl2::decode::{Fields, invalid};
 use crate::measurements::SEC;
 
-/// Limit for calls about more than one object.
+/// Threshold for calls that involve multiple objects.
 const SEVERAL_NS: u64 = 30 * SEC;
 
-/// A kind of request; ClusterLoader2 reports each kind by itself.
+/// A kind of API request. ClusterLoader2 reports each kind separately.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ApiCall {
     /// Plural name of the resource.
@@ -29,7 +29,7 @@ pub struct ApiCall {
 }
 
 impl fmt::Display for ApiCall {
-    /// `LIST pods/status (namespace)`.
+    /// Formats the call as `LIST pods/status (namespace)`.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let part = if self.subresource.is_empty() { "" } else { "/" };
         write!(
@@ -40,45 +40,45 @@ impl fmt::Display for ApiCall {
     }
 }
 
-/// Latency limits, and how latencies are measured.
+/// Latency thresholds and query options.
 #[derive(Clone, Debug)]
 pub struct Limits {
     /// Name of the summary file.
     pub summary: String,
     /// True if a slow call makes the test fail.
     pub are_enforced: bool,
-    /// True if Prometheus computes percentiles over the whole time instead of windows of it.
+    /// True if Prometheus computes percentiles over the whole measurement instead of over sliding windows.
     pub is_simple: bool,
-    /// A kind of call with no more slow requests than this is within its limit.
+    /// A kind of call passes if it has at most this many slow requests.
     pub allowed_slow: u64,
-    /// Limit for calls about one object.
+    /// Threshold for single-object calls.
     pub single_ns: u64,
-    /// Limits for certain kinds of calls.
+    /// Threshold overrides for specific kinds of calls.
     pub custom: Vec<(ApiCall, u64)>,
 }
 
-/// ClusterLoader2's verb for the initial list of a watch. Only Prometheus has these.
+/// ClusterLoader2's verb for the initial list of a watch. Watch-lists are measured only with Prometheus.
 pub const WATCH_LIST: &str = "WATCHLIST";
 
-/// Subresources that are streams rather than answers to requests.
+/// Streaming subresources, which have no request-response latency.
 const STREAMS: [&str; 5] = ["log", "exec", "portforward", "attach", "proxy"];
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Measured {
     pub call: ApiCall,
     pub count: u64,
-    /// Number of requests that took longer than Kubernetes promises: 1 s, 5 s for a list of a namespace, 30 s for a
-    /// list of the cluster.
+    /// Number of requests that exceeded the Kubernetes SLO: 5 s for a namespaced list, 30 s for a cluster-wide list,
+    /// otherwise 1 s.
     pub slow: u64,
-    /// Percentiles 50, 90 and 99, in nanoseconds.
+    /// p50, p90 and p99, in nanoseconds.
     pub percentiles_ns: [u64; 3],
 }
 
-/// The kinds of requests, the slowest first.
+/// Computes the statistics of each kind of request, sorted slowest first.
 pub fn measured(answered: &[Answered]) -> Vec<Measured> {
     let mut calls: BTreeMap<ApiCall, BTreeMap<u64, u64>> = BTreeMap::new();
     for one in answered {
-        // Requests without a resource, such as reading `/metrics`, are not the test's.
+        // Non-resource requests, such as scrapes of `/metrics`, are not part of the test.
         let is_of_none = one.resource.is_empty();
         if is_of_none || one.verb == "WATCH" || STREAMS.contains(&&*one.subresource) {
             continue;
@@ -96,7 +96,7 @@ pub fn measured(answered: &[Answered]) -> Vec<Measured> {
             count,
         } in &one.times
         {
-            // The cast turns an infinite bound into the largest number.
+            // The cast saturates an infinite bound to `u64::MAX`.
             *times
                 .entry((at_most_seconds * SEC as f64) as u64)
                 .or_default() += count;
@@ -124,7 +124,6 @@ pub fn measured(answered: &[Answered]) -> Vec<Measured> {
     all
 }
 
-/// The slowest first.
 fn sort(all: &mut [Measured]) {
     all.sort_by_key(|one| {
         let [p50_ns, p90_ns, p99_ns] = one.percentiles_ns;
@@ -132,7 +131,7 @@ fn sort(all: &mut [Measured]) {
     });
 }
 
-/// Collects the answers of Prometheus.
+/// Collects Prometheus query results by kind of request.
 #[derive(Debug, Default)]
 pub struct ByPrometheus(BTreeMap<ApiCall, Answers>);
 
@@ -148,7 +147,7 @@ impl ByPrometheus {
         self.0.is_empty()
     }
 
-    /// Adds a latency in seconds. Quantiles that ClusterLoader2 does not report are ignored.
+    /// Sets a latency quantile, in seconds. Quantiles that ClusterLoader2 does not report are ignored.
     pub fn latency(&mut self, call: &ApiCall, quantile: &str, seconds: f64) {
         let place = match quantile.parse() {
             Ok(0.5) => 0,
@@ -166,12 +165,12 @@ impl ByPrometheus {
         self.0.entry(call.clone()).or_default().count = count.round();
     }
 
-    /// Sets the number of requests that were as fast as Kubernetes promises.
+    /// Sets the number of requests that met the Kubernetes SLO.
     pub fn fast(&mut self, call: &ApiCall, count: f64) {
         self.0.entry(call.clone()).or_default().fast = count.round();
     }
 
-    /// The kinds of requests, the slowest first.
+    /// Returns the statistics of each kind of request, sorted slowest first.
     pub fn finish(self) -> Vec<Measured> {
         let of_resources = self
             .0
@@ -181,7 +180,7 @@ impl ByPrometheus {
             .map(|(call, answers)| Measured {
                 count: answers.count as u64,
                 slow: match &*call.verb {
-                    // Kubernetes promises nothing about them.
+                    // Kubernetes has no SLO for watch-lists.
                     WATCH_LIST => 0,
                     _ => (answers.count - answers.fast) as u64,
                 },
@@ -194,8 +193,8 @@ impl ByPrometheus {
     }
 }
 
-/// Like Prometheus' `histogram_quantile`: assumes that values are spread evenly within their bucket, and that values
-/// above the last bound are equal to it.
+/// Estimates a quantile like Prometheus' `histogram_quantile`. Values are assumed to be uniformly distributed within a
+/// bucket, and values above the last finite bound count as that bound.
 pub(crate) fn quantile_ns(times: &BTreeMap<u64, u64>, q: f64) -> u64 {
     let rank = q * times.values().last().copied().unwrap_or(0) as f64;
     let (mut above_ns, mut below) = (0, 0);
@@ -247,7 +246,7 @@ impl Limits {
         })
     }
 
-    /// Limit of the 99th percentile for a kind of call.
+    /// Returns the p99 threshold for a kind of call.
     pub fn limit_ns(&self, call: &ApiCall) -> u64 {
         let custom = self.custom.iter().find(|(of, _)| of == call);
         custom.map_or_else(
@@ -259,7 +258,7 @@ impl Limits {
         )
     }
 
-    /// True if a kind of call is within its limit.
+    /// True if a kind of call passes its threshold.
     pub fn allow(&self, one: &Measured) -> bool {
         let [.., p99_ns] = one.percentiles_ns;
         (self.allowed_slow > 0 && one.slow <= self.allowed_slow)

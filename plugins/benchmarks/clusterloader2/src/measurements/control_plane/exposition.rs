@@ -1,11 +1,12 @@
-//! Metrics in Prometheus' text format, written as Go writes its `model.Samples` in JSON.
+//! Parses the Prometheus text exposition format and serialises samples in the JSON format of Go's `model.Samples`.
 
 use std::collections::BTreeMap;
 
 use serde::{Serialize, Serializer};
 use serde_json::json;
 
-/// Lines by the names of their metrics. Each is read only when it is written: an API server has 100 000 and more.
+/// Lines grouped by metric name. Each line is parsed only when it is serialised, because an API server exposes 100,000
+/// or more.
 pub(super) type Metrics<'a> = BTreeMap<&'a str, Vec<Line<'a>>>;
 
 pub(super) struct Line<'a> {
@@ -31,7 +32,7 @@ pub(super) fn by_name(text: &str) -> Metrics<'_> {
 }
 
 impl<'a> Line<'a> {
-    /// `None` if the line is malformed.
+    /// Parses the line. Returns `None` if it is malformed.
     pub(super) fn sample(&self) -> Option<Sample<'a>> {
         let mut metric = BTreeMap::from([("__name__", self.name.to_owned())]);
         let mut rest = self.rest;

@@ -1,11 +1,11 @@
-//! Tells from the status of a controller whether it has all its pods.
+//! Determines from a controller's status whether it has all its pods.
 //!
-//! ClusterLoader2 counts the pods. The status says the same a moment later, and needs one watch of few objects instead
-//! of one of many.
+//! ClusterLoader2 counts the pods. The status gives the same result slightly later, and needs a watch on a few
+//! controllers instead of a watch on many pods.
 
 use serde_json::Value;
 
-/// Fields that a tracker reads of each controller, in the order of [`Controller`]'s fields.
+/// The fields that a tracker captures for each controller, in the order of [`Controller`]'s fields.
 pub(super) const CAPTURES: [&str; 6] = [
     "/metadata/generation",
     "/spec/replicas",
@@ -18,7 +18,7 @@ pub(super) const CAPTURES: [&str; 6] = [
 /// Last known state of a controller.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Controller {
-    /// Grows with each change of the specification.
+    /// Increases with each change of the spec.
     generation: u64,
     replicas: u64,
     parallelism: u64,
@@ -27,10 +27,10 @@ pub(super) struct Controller {
     status: Value,
 }
 
-/// Shortfalls that are accepted.
+/// Accepted deviations from the desired state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Tolerance {
-    /// Count pods of an older template, too.
+    /// Also count pods of an older template.
     pub old_pods: bool,
     /// Number of pods that may be missing.
     pub missing_pods: u64,
@@ -59,7 +59,7 @@ impl Controller {
         self.status.get(key).and_then(Value::as_u64).unwrap_or(0)
     }
 
-    /// Number of pods that are terminating; `None` if the server does not say.
+    /// Returns the number of terminating pods, or `None` if the status does not report it.
     pub(super) fn terminating(&self, kind: &str) -> Option<u64> {
         let key = match kind {
             "Job" => "terminating",
@@ -68,7 +68,8 @@ impl Controller {
         self.status.get(key).and_then(Value::as_u64)
     }
 
-    /// What the controller lacks, or has too much; `None` if it has just its pods.
+    /// Describes the missing, surplus or terminating pods. Returns `None` if the controller has exactly its desired
+    /// pods.
     pub(super) fn shortfall(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
         self.missing(kind, tolerance).or_else(|| {
             let terminating = self.terminating(kind).unwrap_or(0);
@@ -79,7 +80,7 @@ impl Controller {
 
     fn missing(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
         if kind == "Job" {
-            // The status of a Job has no `observedGeneration`. Pods that have succeeded are done, not missing.
+            // A Job's status has no `observedGeneration`. Succeeded pods do not count as missing.
             let active = self.status("active");
             if active > self.parallelism {
                 return Some(format!(
@@ -130,7 +131,8 @@ impl Controller {
         None
     }
 
-    /// Label selector of the controller's pods, as kubectl writes it; `None` if there is none that kubectl could write.
+    /// Returns the label selector of the controller's pods in kubectl syntax. Only equality terms are used; returns
+    /// `None` if there are none.
     pub(super) fn pod_selector(&self, kind: &str) -> Option<String> {
         let labels = match kind {
             "ReplicationController" => &self.selector,
@@ -145,7 +147,7 @@ impl Controller {
     }
 }
 
-/// True if a pod, as JSON, has been deleted and is still there.
+/// True if the pod, given as JSON, has a deletion timestamp.
 pub(super) fn is_terminating(pod: &str) -> bool {
     let pod: Value = serde_json::from_str(pod).unwrap_or_default();
     pod.pointer("/metadata/deletionTimestamp").is_some()

@@ -1,7 +1,8 @@
-//! Counts the pods of a kind whose status is unknown, such as an operator's.
+//! Counts the pods of kinds with an unknown status format, such as an operator's custom resources.
 //!
-//! The rules are those of ClusterLoader2's `wait_for_controlled_pods.go` and `wait_for_pods.go`: a pod belongs to the object
-//! in its controller reference, the object wants `spec.replicas` pods, and a pod is updated if it matches `spec.template`.
+//! The rules follow ClusterLoader2's `wait_for_controlled_pods.go` and `wait_for_pods.go`. A pod belongs to the object
+//! in its controller reference. The desired number of pods is `spec.replicas`. A pod is updated if it matches
+//! `spec.template`.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +16,7 @@ use crate::{
     measurements::Selector,
 };
 
-/// Fields that a tracker reads of each owner.
+/// The fields that a tracker captures for each owner.
 pub(super) const OWNER_CAPTURES: [&str; 5] = [
     "/metadata/generation",
     "/spec/replicas",
@@ -24,7 +25,8 @@ pub(super) const OWNER_CAPTURES: [&str; 5] = [
     "/spec/template/spec",
 ];
 
-/// The containers stand for the pod's spec. The whole spec differs from pod to pod, so the tracker could not share it.
+/// Only the containers of the pod spec are captured. The full spec differs between pods, so the tracker could not
+/// deduplicate it.
 const POD_CAPTURES: [&str; 5] = [
     "/metadata/ownerReferences",
     "/metadata/deletionTimestamp",
@@ -33,7 +35,7 @@ const POD_CAPTURES: [&str; 5] = [
     "/spec/containers",
 ];
 
-/// A watch of all pods in the namespaces of a measurement.
+/// A watch on all pods in the namespaces of a measurement.
 pub(super) struct OwnedPods(Followed);
 
 impl OwnedPods {
@@ -92,7 +94,7 @@ enum State {
 #[derive(Debug)]
 pub(super) struct Pod {
     state: State,
-    /// As JSON, parsed only for a comparison; empty if the tracker had no capacity left for it.
+    /// The containers as JSON, parsed only for comparison. Empty if the tracker had no capacity left to capture them.
     containers: String,
 }
 
@@ -111,7 +113,7 @@ impl Pod {
     }
 }
 
-/// The pods that an object asks for.
+/// The desired pods of an owner object.
 #[derive(Debug)]
 pub(super) struct Owner {
     replicas: u64,
@@ -169,8 +171,8 @@ impl Owner {
     }
 }
 
-/// True if `actual` has every value that `template` sets, as in apimachinery's `DeepDerivative`. `parent` is the key above
-/// both values.
+/// True if `actual` has every value that `template` sets, as in apimachinery's `DeepDerivative`. `parent` is the key
+/// that contains both values.
 fn is_derived(template: &Value, actual: &Value, parent: &str) -> bool {
     match template {
         Value::Null => true,

@@ -1,23 +1,24 @@
-//! Pod startup latency: four moments of a pod, the times between them, percentiles, thresholds.
+//! Pod startup latency: the four timestamps of a pod, the latencies between them, and their percentiles.
 //!
-//! Input: what a tracker saw of the pods. Output: times per transition, for all pods, for stateless and for stateful
-//! ones. ClusterLoader2 has defined the moments in two ways, and their numbers cannot be compared:
+//! Latencies are computed from tracked pods for each transition, separately for all, stateless and stateful pods.
+//! ClusterLoader2 has had two definitions of the timestamps, and their latencies are not comparable:
 //!
-//! | moment | [`Definition::Api2024`] | [`Definition::Watch2026`] |
+//! | timestamp | [`Definition::Api2024`] | [`Definition::Watch2026`] |
 //! | --- | --- | --- |
-//! | create | `metadata.creationTimestamp` of a pod that ran | the first event of the pod |
+//! | create | `metadata.creationTimestamp` of a pod that ran | the pod's first watch event |
 //! | schedule | the scheduler's Event: `eventTime`, else `firstTimestamp` | the first event with `spec.nodeName` |
 //! | run | latest `startedAt` of its containers | the first event with phase `Running` |
 //! | watch | receipt of the first event with phase `Running` | the same as run |
 //!
-//! The older one mixes the clocks of API server, scheduler, kubelet and tester, three of which only have whole seconds;
-//! the newer one uses only this host's clock, and does not see what happened before the first event. If two moments
-//! were received at once, ClusterLoader2 reports 0. Here the time is unknown, because no pod starts in no time.
+//! The older definition mixes the clocks of the API server, scheduler, kubelet and test host, three of which have a
+//! resolution of one second. The newer definition uses only this host's clock, and cannot see what happened before the
+//! first watch event. If two timestamps come from events that arrived together, ClusterLoader2 reports a latency of 0.
+//! This module treats the latency as unknown, because no pod starts instantly.
 //!
-//! With `api-2024`, "run" can differ from ClusterLoader2's, which looks at the containers in the pod's first event with
-//! phase `Running`. Here this is so only for pods of one container. For pods of several, the containers are those of
-//! the latest event before gathering, so that "run" is later when a container was restarted since, or started only
-//! after the pod was `Running`.
+//! With `api-2024`, "run" can differ from ClusterLoader2, which reads the container statuses from the pod's first event
+//! with phase `Running`. This module does the same only for single-container pods. For other pods it reads the last
+//! event before `gather`, so "run" is later if a container has restarted since, or started after the pod became
+//! `Running`.
 
 use std::collections::BTreeMap;
 
@@ -27,15 +28,15 @@ use kperf_sdk::schemars::{self, JsonSchema};
 use kperf_sdk::serde::Deserialize;
 use serde_json::Value;
 
-/// How the moments create, schedule, run and watch are defined.
+/// How the create, schedule, run and watch timestamps are defined.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, JsonSchema)]
 #[serde(crate = "kperf_sdk::serde")]
 pub enum Definition {
-    /// ClusterLoader2 until March 2026: times from the API, and the time when the event with phase `Running` was
-    /// received.
+    /// As in ClusterLoader2 until March 2026: timestamps from the API objects, and the time when the watch event with
+    /// phase `Running` was received.
     #[serde(rename = "api-2024")]
     Api2024,
-    /// ClusterLoader2 since March 2026: only the times when watch events were received.
+    /// As in ClusterLoader2 since March 2026: only the times when watch events were received.
     #[default]
     #[serde(rename = "watch-2026")]
     Watch2026,
@@ -63,11 +64,11 @@ pub const SCHEDULE: usize = 1;
 pub const RUN: usize = 2;
 pub const SUCCEED: usize = 3;
 
-/// Index of a value that the tracker captures: `/spec/volumes`.
+/// Index of the captured `/spec/volumes`.
 pub const VOLUMES: usize = 0;
-/// `/status/containerStatuses`, for [`Definition::Api2024`] only.
+/// Index of the captured `/status/containerStatuses`, for [`Definition::Api2024`] only.
 pub const CONTAINER_STATUSES: usize = 1;
-/// The condition `ContainersReady`, for [`Definition::Watch2026`] only.
+/// Index of the captured `ContainersReady` condition, for [`Definition::Watch2026`] only.
 pub const CONTAINERS_READY: usize = 1;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,13 +76,13 @@ pub enum Moment {
     Create,
     /// The pod was assigned to a node.
     Schedule,
-    /// The pod's containers run.
+    /// The pod's containers are running.
     Run,
-    /// A client that watches the pod learns that it runs.
+    /// A watching client observes that the pod is running.
     Watch,
 }
 
-/// A pair of moments, and the name of the time between them.
+/// A named latency between two startup stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Transition {
     /// ClusterLoader2's name.
@@ -90,7 +91,7 @@ pub struct Transition {
     to: Moment,
 }
 
-/// The transition that has limits.
+/// The transition to which thresholds apply.
 pub const POD_STARTUP: &str = "pod_startup";
 
 const TRANSITIONS: [Transition; 6] = [
@@ -106,16 +107,17 @@ const fn transition(name: &'static str, from: Moment, to: Moment) -> Transition 
     Transition { name, from, to }
 }
 
-/// The moments of one pod, in nanoseconds since 1970 or since the start of the run.
+/// The timestamps of one pod, in nanoseconds since the Unix epoch or since the start of the run.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Moments {
     create: Option<i64>,
     schedule: Option<i64>,
     run: Option<i64>,
     watch: Option<i64>,
-    /// True if all moments are times when events were received: if two came at once, the time between them is unknown.
+    /// True if all timestamps are receive times of watch events. The latency between two events that arrived together
+    /// is then unknown.
     are_receipts: bool,
-    /// Upper bound on the startup time, for pods whose start was not seen.
+    /// Upper bound on the startup latency, for pods whose start was not observed.
     startup_at_most_ns: Option<u64>,
 }
 
@@ -132,7 +134,7 @@ impl Moments {
     /// Duration of a transition; 0 if negative, as in ClusterLoader2. `None` if it is unknown.
     fn latency_ns(&self, transition: &Transition) -> Option<u64> {
         let (from, to) = (self.of(transition.from)?, self.of(transition.to)?);
-        // Here `Run` and `Watch` are the same event, and 0 is right.
+        // `Run` and `Watch` come from the same event here, so 0 is correct.
         let is_one = (transition.from, transition.to) == (Moment::Run, Moment::Watch);
         if self.are_receipts && from == to && !is_one {
             return None;
@@ -141,16 +143,16 @@ impl Moments {
     }
 }
 
-/// When the scheduler says it placed a pod, by namespace and name, in microseconds since 1970.
+/// Scheduling timestamps from the scheduler's Events, by pod namespace and name, in Unix microseconds.
 pub type ScheduledAt = BTreeMap<(String, String), i64>;
 
-/// How to interpret what a tracker saw.
+/// Extracts the timestamps of a tracked pod according to a definition.
 #[derive(Clone, Copy, Debug)]
 pub struct Reading<'a> {
     pub definition: Definition,
     /// Times from the scheduler's Events; not used by [`Definition::Watch2026`].
     pub scheduled_at: &'a ScheduledAt,
-    /// When the run started, in microseconds since 1970. The times when events were received count from there.
+    /// The start of the run in Unix microseconds. Receive times are relative to it.
     pub start_unix_us: u64,
 }
 
@@ -158,7 +160,7 @@ impl Reading<'_> {
     pub fn moments(&self, pod: &Tracked) -> Moments {
         let received = |milestone: usize| {
             let stamp = pod.stamps.get(milestone)?;
-            // After an interruption of the watch, the time when an event was received does not tell when it happened.
+            // After a watch interruption, an event's receive time does not show when the change happened.
             (stamp.received_ns > 0 && stamp.exact).then_some(stamp.received_ns as i64)
         };
         match self.definition {
@@ -169,7 +171,7 @@ impl Reading<'_> {
                 watch: received(RUN),
                 are_receipts: true,
                 startup_at_most_ns: startup_at_most_ns(pod).or_else(|| {
-                    // A pod that succeeded had started before.
+                    // A pod must have started before it succeeded.
                     let took_ns = received(SUCCEED)? - received(CREATE)?;
                     u64::try_from(took_ns).ok().filter(|ns| *ns > 0)
                 }),
@@ -178,7 +180,7 @@ impl Reading<'_> {
                 let start_ns = (self.start_unix_us as i64).saturating_mul(1_000);
                 let unix_ns = |received_ns: i64| start_ns + received_ns;
                 let Some(running) = received(RUN) else {
-                    // As in ClusterLoader2, pods that were not seen running have no creation time.
+                    // As in ClusterLoader2, a pod that was never observed running has no creation timestamp.
                     let succeeded = received(SUCCEED).map(unix_ns).zip(api_ns(pod, CREATE));
                     return Moments {
                         startup_at_most_ns: succeeded
@@ -199,14 +201,15 @@ impl Reading<'_> {
     }
 }
 
-/// True if the pod was in the list with which its tracker began, which ended at `listed_ns`.
+/// True if the pod was in its tracker's initial list, which was complete at `listed_ns`.
 pub fn was_there(pod: &Tracked, listed_ns: u64) -> bool {
     let created = pod.stamps.get(CREATE);
     created.is_some_and(|stamp| !stamp.exact && stamp.received_ns <= listed_ns)
 }
 
-/// Known only if creation and `Running` were received at once while the watch was connected: otherwise `Running` may
-/// have come any time later. When all containers are ready, the last one has started.
+/// Returns an upper bound on the startup latency, from the `ContainersReady` condition: once all containers are ready,
+/// the last one has started. The bound is valid only if creation and `Running` arrived together while the watch was
+/// connected; otherwise `Running` may have come any time later.
 fn startup_at_most_ns(pod: &Tracked) -> Option<u64> {
     const SECOND_NS: u64 = 1_000_000_000;
     let (created, ran) = (pod.stamps.get(CREATE)?, pod.stamps.get(RUN)?);
@@ -217,7 +220,7 @@ fn startup_at_most_ns(pod: &Tracked) -> Option<u64> {
     }
     let ready_us = unix_us(condition.get("lastTransitionTime")?.as_str()?)?;
     let took_ns = ready_us.saturating_mul(1_000) - api_ns(pod, CREATE)?;
-    // A negative time means that the clocks disagree, so that there is no bound.
+    // A negative duration indicates clock skew, so there is no bound.
     Some(u64::try_from(took_ns).ok()? + SECOND_NS)
 }
 
@@ -226,8 +229,8 @@ fn api_ns(pod: &Tracked, milestone: usize) -> Option<i64> {
     (at_us > 0).then(|| (at_us as i64).saturating_mul(1_000))
 }
 
-/// When the last container of a pod started. A single container's start is taken from the first `Running` event, those
-/// of several from the latest event.
+/// Returns when the last container of a pod started. The timestamp comes from the first `Running` event for a single
+/// container, and from the latest event for multiple containers.
 fn started_at_ns(pod: &Tracked) -> Option<i64> {
     let statuses: Vec<Value> = pod
         .captures
@@ -246,7 +249,7 @@ fn started_at_ns(pod: &Tracked) -> Option<i64> {
         .map(|at_us| at_us.saturating_mul(1_000))
 }
 
-/// RFC 3339 in microseconds since 1970.
+/// Parses an RFC 3339 timestamp into Unix microseconds.
 pub fn unix_us(text: &str) -> Option<i64> {
     i64::try_from(rfc3339::unix_ns(text)? / 1_000).ok()
 }
@@ -294,16 +297,17 @@ impl PodSet {
 pub struct Latencies {
     /// ClusterLoader2's name.
     pub transition: &'static str,
-    /// Latencies in nanoseconds, ascending, each with the index of its pod in [`Startup::pods`].
+    /// Latencies in nanoseconds, ascending, each with the index of its pod in [`PodStartups::pods`].
     pub sorted: Vec<(u64, usize)>,
     /// Number of pods in the set without a known latency.
     pub missing: usize,
-    /// Upper bounds, in nanoseconds, on the startup time of those missing pods that have one.
+    /// Upper bounds on the startup latency of the missing pods, where known, in nanoseconds.
     pub missing_at_most_ns: Vec<u64>,
 }
 
 impl Latencies {
-    /// Nearest rank, as ClusterLoader2: the element `ceil(n·percent/100) - 1`; 0 if there is none.
+    /// Returns the nearest-rank percentile, as in ClusterLoader2: the element at `ceil(n·percent/100) - 1`, or 0 if
+    /// there are no latencies.
     pub fn percentile_ns(&self, percent: usize) -> u64 {
         let rank = (self.sorted.len() * percent).div_ceil(100);
         self.sorted
@@ -311,23 +315,23 @@ impl Latencies {
             .map_or(0, |(ns, _)| *ns)
     }
 
-    /// The longest latencies, ascending.
+    /// Returns the `count` highest latencies, in ascending order.
     pub fn worst(&self, count: usize) -> &[(u64, usize)] {
         let from = self.sorted.len().saturating_sub(count);
         self.sorted.get(from..).unwrap_or_default()
     }
 }
 
-/// A number of pods for the report.
+/// A pod count for the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Count {
     pub name: &'static str,
-    /// The transition for which the pods have no time.
+    /// The transition for which the pods have no measured latency.
     pub transition: Option<&'static str>,
     pub pods: usize,
 }
 
-/// The moments of all pods.
+/// The startup timestamps of all pods.
 #[derive(Clone, Debug, Default)]
 pub struct Startup {
     /// `namespace/name`.
@@ -343,7 +347,7 @@ impl Startup {
             let stamp = pod.stamps.get(at);
             stamp.is_some_and(|stamp| stamp.received_ns > 0)
         };
-        // A pod may succeed so soon that no event shows it running.
+        // A pod may succeed so quickly that no event shows it running.
         if !is_reached(RUN) && !is_reached(SUCCEED) {
             self.never_ran.push(self.pods.len());
         }
@@ -353,15 +357,15 @@ impl Startup {
         self.stateless.push(is_stateless(volumes));
     }
 
-    /// Names of the pods that no event showed running.
+    /// Returns the names of the pods that were never observed running or succeeded.
     pub fn never_ran(&self) -> impl ExactSizeIterator<Item = &str> {
         self.never_ran
             .iter()
             .map(|&at| self.pods.get(at).map_or("", String::as_str))
     }
 
-    /// Numbers to report for a set: all pods as `pods`, and the pods without a time for each transition that has such
-    /// pods.
+    /// Returns the counts to report for a set: the total as `pods`, and `pods_without_times` for each transition with
+    /// missing latencies.
     pub fn counts(&self, definition: Definition, set: PodSet) -> Vec<Count> {
         let all = Count {
             name: "pods",

@@ -48,7 +48,7 @@ fn pods_without_a_time_may_have_taken_long() {
         ]
     );
     assert_eq!(limits.violations(&latencies(0, 3)).len(), 3);
-    // The API server's own times show that the missing pods were as fast.
+    // The API timestamps show that the missing pods met the threshold too.
     let bounded = Latencies {
         missing_at_most_ns: vec![SEC; 2],
         ..latencies(98, 2)

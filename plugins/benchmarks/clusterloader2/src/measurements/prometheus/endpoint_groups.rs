@@ -1,4 +1,4 @@
-//! `NegLatency`: how long GKE's controller of network endpoint groups takes.
+//! `NegLatency`: the latency of GKE's network endpoint group (NEG) controller.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,8 @@ use super::{ask, value_of, warn_without_data};
 use crate::cl2::decode::Fields;
 use crate::execute::{Execution, Trouble};
 
-/// Name in the summary, histogram, beginning of the keys of its limit, and the default of the limit in seconds.
+/// Each entry has the name in the summary, the histogram, the prefix of its SLO parameters, and the default SLO in
+/// seconds.
 #[rustfmt::skip]
 const HISTOGRAMS: [(&str, &str, &str, f64); 3] = [
     ("neg_initialization", "initialization_duration_seconds_bucket", "negInit", 16.0),
@@ -16,7 +17,8 @@ const HISTOGRAMS: [(&str, &str, &str, f64); 3] = [
     ("neg_detach_endpoint", r#"operation_duration_seconds_bucket{operation="Detach"}"#, "negDetach", 32.0),
 ];
 
-/// For each histogram: the bound of a bucket in seconds, and the percentage that must be in it.
+/// The SLO of each histogram: a bucket bound in seconds, and the percentage of operations that must be within that
+/// bound.
 #[derive(Clone, Debug)]
 pub struct Limits(Vec<(f64, f64)>);
 
@@ -48,7 +50,8 @@ impl Limits {
             }
             let mut buckets: BTreeMap<String, u64> = BTreeMap::new();
             for sample in &samples {
-                // Prometheus 2 stores `le="16"` and Prometheus 3 `le="16.0"`; a window that spans an upgrade has both.
+                // Prometheus 2 stores `le="16"` and Prometheus 3 stores `le="16.0"`; a window that spans an upgrade
+                // contains both.
                 let bound = value_of(sample, "le");
                 let bound = bound.strip_suffix(".0").unwrap_or(&bound);
                 let count = buckets.entry(bound.to_owned()).or_default();

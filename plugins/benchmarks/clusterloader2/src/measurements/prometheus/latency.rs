@@ -1,4 +1,4 @@
-//! Latencies of which Prometheus has a histogram.
+//! Latency percentiles from Prometheus histograms.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ enum Component {
 #[derive(Clone, Debug)]
 pub struct Latency {
     component: Component,
-    /// Limit of all percentiles.
+    /// Threshold for all percentiles.
     threshold_ns: Option<u64>,
 }
 
@@ -41,7 +41,7 @@ impl Latency {
         })
     }
 
-    /// True if the threshold is that of `start`, and both `start` and `gather` must enable violations.
+    /// True if the threshold comes from `start`, and both `start` and `gather` must enable violations.
     pub(super) fn is_set_by_start(&self) -> bool {
         matches!(self.component, Component::KubeProxy)
     }
@@ -92,7 +92,7 @@ impl Latency {
     }
 }
 
-/// Percentiles of a histogram by a label, or of all of it.
+/// Queries the percentiles of a histogram, grouped by the label `by`. An empty `by` aggregates the whole histogram.
 pub(super) fn quantiles(
     histogram: &str,
     selector: &str,
@@ -112,8 +112,8 @@ pub(super) fn quantiles(
     Ok(all)
 }
 
-/// The 99th percentile over time of the percentiles of five minutes: as ClusterLoader2's recording rule has them, else from
-/// the histogram. None if Prometheus has neither.
+/// Queries the p99 over time of the five-minute percentiles. Uses ClusterLoader2's recording rule if it has data,
+/// otherwise the histogram. Returns `None` if Prometheus has neither.
 pub(in crate::measurements) fn by_rule(
     rule: &str,
     histogram: &str,

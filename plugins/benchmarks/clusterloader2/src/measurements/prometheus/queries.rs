@@ -1,4 +1,4 @@
-//! `GenericPrometheusQuery`: queries that make up one metric.
+//! `GenericPrometheusQuery`: user-defined queries that together form one metric.
 
 use std::collections::BTreeMap;
 
@@ -24,12 +24,12 @@ pub struct Queries {
 #[derive(Clone, Debug)]
 struct Query {
     name: String,
-    /// PromQL; `%v` stands for the duration of the measurement.
+    /// A PromQL expression, in which `%v` is replaced by the duration of the measurement.
     expression: String,
     limit: Option<f64>,
-    /// True if values must not be below `limit`, instead of above it.
+    /// True if `threshold` is a minimum instead of a maximum.
     is_lower_bound: bool,
-    /// True if an answer without values is an error.
+    /// True if an empty query result is a violation.
     needs_samples: bool,
 }
 
@@ -125,7 +125,7 @@ impl Queries {
 }
 
 impl Query {
-    /// Why a value misses the limit; `None` if it does not.
+    /// Returns a message if `value` violates the threshold.
     fn violation(&self, value: f64) -> Option<String> {
         let limit = self.limit?;
         let (is_missed, most) = match self.is_lower_bound {

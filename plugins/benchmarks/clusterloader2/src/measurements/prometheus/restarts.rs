@@ -1,4 +1,4 @@
-//! `ContainerRestarts`: how often containers restarted, by Prometheus.
+//! `ContainerRestarts`: container restart counts from Prometheus.
 
 use kperf_sdk::Failure;
 use serde_json::Value;
@@ -8,12 +8,12 @@ use crate::cl2::decode::{Fields, invalid};
 use crate::execute::{Execution, Trouble};
 use crate::summaries::ContainerRestarts;
 
-/// How often containers may restart.
+/// The maximum number of restarts per container.
 #[derive(Clone, Debug)]
 pub struct AllowedRestarts {
-    /// Allowed for every pod; a pattern can only raise it.
+    /// The limit for every pod. A pattern can only raise this limit.
     default: u64,
-    /// By pattern of the pod's name, in which `*` stands for any text.
+    /// Limits by pod name pattern, in which `*` matches any text.
     by_pod: Vec<(String, u64)>,
 }
 
@@ -56,7 +56,7 @@ impl AllowedRestarts {
         Ok(self.violations(&all))
     }
 
-    /// A sentence for each container that restarted too often.
+    /// Returns a message for each container that restarted too often.
     fn violations(&self, all: &[ContainerRestarts]) -> Vec<String> {
         let violation = |one: &ContainerRestarts| {
             let own = self.by_pod.iter();
@@ -73,7 +73,7 @@ impl AllowedRestarts {
     }
 }
 
-/// True if `name` matches `pattern`, in which `*` stands for any text.
+/// True if `name` matches `pattern`, in which `*` matches any text.
 fn matches(pattern: &str, name: &str) -> bool {
     let Some((first, rest)) = pattern.split_once('*') else {
         return pattern == name;

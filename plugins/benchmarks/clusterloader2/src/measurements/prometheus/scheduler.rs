@@ -1,4 +1,4 @@
-//! `SchedulingMetrics` and `PrometheusSchedulingMetrics`: how long the scheduler took, by Prometheus.
+//! `SchedulingMetrics` and `PrometheusSchedulingMetrics`: scheduler latencies from Prometheus.
 
 use kperf_sdk::benchmark::{findings, run};
 use serde_json::json;
@@ -14,7 +14,7 @@ pub(crate) const E2E: &str = "scheduler_pod_scheduling_sli_duration_seconds";
 pub(crate) const ALGORITHM: &str = "scheduler_scheduling_algorithm_duration_seconds";
 pub(crate) const PREEMPTION: &str = "scheduler_scheduling_algorithm_preemption_evaluation_seconds";
 pub(crate) const EXTENSION_POINT: &str = "scheduler_framework_extension_point_duration_seconds";
-/// Requests by which the scheduler places a pod on its node.
+/// PromQL label matchers for the requests that bind a pod to a node.
 const BINDINGS: &str = r#"verb="POST", resource="pods", subresource="binding", code="201""#;
 /// Extension points that ClusterLoader2 reports, even if they were never called.
 pub(crate) const EXTENSION_POINTS: [&str; 11] = [
@@ -31,7 +31,7 @@ pub(crate) const EXTENSION_POINTS: [&str; 11] = [
     "Permit",
 ];
 
-/// Returns false if Prometheus has no numbers.
+/// Queries and reports the scheduler latencies. Returns false if Prometheus has no data.
 pub(in crate::measurements) fn ask_scheduler(
     method: &str,
     identifier: &str,
@@ -56,7 +56,7 @@ pub(in crate::measurements) fn ask_scheduler(
     }
     let summary = SchedulingMetrics {
         framework_extension_point_duration: by_point,
-        // Most tests preempt no pods, so that this histogram is empty.
+        // Most tests preempt no pods, so this histogram is often empty.
         preemption_evaluation_latency: one(PREEMPTION)?.unwrap_or_default(),
         e2e_scheduling_latency: e2e,
         scheduling_latency: algorithm,
@@ -81,7 +81,7 @@ pub(crate) fn report(
     execution.document(&name, summary);
 }
 
-/// Reports the most pods that were placed in a second, and returns a sentence if these are fewer than `least`.
+/// Reports the peak scheduling throughput. Returns a violation if it is below `min_throughput` pods per second.
 pub(super) fn ask_throughput(
     least: f64,
     identifier: &str,

@@ -1,4 +1,4 @@
-//! `WindowsResourceUsagePrometheus`: what windows_exporter says of nodes at the end of a test.
+//! `WindowsResourceUsagePrometheus`: node metrics from windows_exporter at the end of a test.
 
 use super::{ask, value_of, warn_without_data};
 use crate::execute::{Execution, Trouble};
@@ -6,7 +6,7 @@ use crate::summaries::{DataItem, PerfData};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
-/// Name of the summary, of its number, unit and label; what the value is divided by; query.
+/// Each entry has the names (summary, value, unit and label), the divisor of the value, and the query.
 #[rustfmt::skip]
 const SUMMARIES: [([&str; 4], f64, &str); 7] = [
     (["WindowsCPUUsagePrometheus", "CPU_Usage", "%", "Process"], 1.0,

@@ -1,10 +1,10 @@
-//! The state of pods that are waited for, in ClusterLoader2's words.
+//! Pod counts by state, using ClusterLoader2's categories.
 
 use std::fmt;
 
 use kperf_sdk::benchmark::tracking::Tracked;
 
-/// Fields that a tracker reads of each pod.
+/// The fields that a tracker captures for each pod.
 pub(super) const CAPTURES: [&str; 4] = [
     "/status/phase",
     "/status/conditions/[type=Ready]/status",
@@ -41,17 +41,17 @@ impl PodStates {
         *count += 1;
     }
 
-    /// Number of pods that exist and have not ended.
+    /// Returns the number of pods that are neither terminating nor terminated.
     pub(super) fn created(&self) -> u32 {
         self.running + self.not_ready + self.pending_scheduled + self.not_scheduled + self.unknown
     }
 
-    /// True if exactly `desired` pods run and are ready, and no others are starting.
+    /// True if exactly `desired` pods are running and ready, and no others are starting or terminating.
     pub(super) fn are_exactly(&self, desired: u32) -> bool {
         self.running == desired && self.created() == desired && self.terminating == 0
     }
 
-    /// The text that ClusterLoader2 logs.
+    /// Formats the counts as ClusterLoader2 logs them.
     pub(super) fn describe(&self, desired: u32) -> impl fmt::Display {
         format!(
             "{} out of {desired} created, {} running, {} pending scheduled, {} not scheduled, {} inactive, \

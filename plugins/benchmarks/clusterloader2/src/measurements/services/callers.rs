@@ -1,4 +1,4 @@
-//! Calls services with `curl` from pods in the cluster, as ClusterLoader2's exec service does.
+//! Probes services with `curl` from pods in the cluster, as ClusterLoader2's exec service does.
 
 use std::collections::BTreeMap;
 
@@ -10,30 +10,31 @@ const NAMESPACE: &str = "cluster-loader";
 const CONTAINER: &str = "agnhost";
 const PODS: usize = 3;
 const PODS_TIMEOUT_NS: u64 = 2 * MINUTE;
-/// Services that are called at the same time.
+/// Maximum number of services that are probed concurrently.
 const AT_ONCE: usize = 10;
 const PAUSE_NS: u64 = SEC;
-/// Between two looks at all services.
+/// Minimum time between two polls of all services.
 const LOOK_NS: u64 = SEC / 10;
-/// A service is available when each of its addresses has answered three times in a row.
+/// A service is available when each of its addresses has responded three times in a row.
 const SCRIPT: &str =
     r#"for n in 1 2 3; do for address; do curl -sSg -o /dev/null "$address" || exit; done; done"#;
 
 pub(super) struct Callers {
-    /// Name and address of its node.
+    /// The name and node address of each exec pod.
     pods: Vec<(String, String)>,
     turn: usize,
     next_look_ns: u64,
-    /// By uid.
+    /// Probes in flight, by object UID.
     calls: BTreeMap<String, cluster::Call>,
     again_ns: BTreeMap<String, u64>,
     pub(super) available_ns: BTreeMap<String, u64>,
-    /// Why the latest call failed.
+    /// The error of the most recent failed probe.
     pub(super) why: String,
 }
 
 impl Callers {
-    /// Starts the pods, unless another measurement has. Fails if they execute no commands, as on virtual nodes.
+    /// Starts the exec pods, unless another measurement has started them. Fails if the pods cannot execute commands, as
+    /// on virtual nodes.
     pub(super) fn start(registry: &str) -> Result<Self, Failure> {
         cluster::create_namespace(NAMESPACE, &[])?;
         let labels = json!({"feature": "exec"});
@@ -107,13 +108,13 @@ impl Callers {
         });
     }
 
-    /// When the service is to be called; `None` if it is available or is being called.
+    /// Returns when the service should be probed next, or `None` if it is available or a probe is in flight.
     pub(super) fn due_ns(&self, uid: &str) -> Option<u64> {
         let is_due = !self.available_ns.contains_key(uid) && !self.calls.contains_key(uid);
         is_due.then(|| self.again_ns.get(uid).copied().unwrap_or(0))
     }
 
-    /// Does nothing if too many calls are under way. `addresses` is given the address of the calling pod's node.
+    /// Starts a probe, unless too many are in flight. `addresses` receives the address of the probing pod's node.
     pub(super) fn call(&mut self, uid: &str, addresses: impl FnOnce(&str) -> Vec<String>) {
         if self.calls.len() < AT_ONCE {
             match self.exec(addresses) {

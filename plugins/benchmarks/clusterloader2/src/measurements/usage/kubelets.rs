@@ -1,4 +1,4 @@
-//! Asks kubelets again and again what their containers use, at ClusterLoader2's times.
+//! Scrapes container resource usage from the kubelets, at the same intervals as ClusterLoader2.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,11 +11,11 @@ use crate::measurements::{SEC, Selector, control_plane};
 
 const EVERY_MS: u64 = 60_000;
 const CONTROL_PLANE_EVERY_MS: u64 = 10_000;
-/// In larger clusters, nodes that have only daemons are not asked.
+/// In larger clusters, nodes that run only DaemonSet and static pods are not scraped.
 const MAX_NODES: usize = 1000;
-/// Between two looks at the replies, which the host keeps meanwhile.
+/// Interval for collecting responses, which the host buffers in the meantime.
 const LOOK_NS: u64 = 2 * SEC;
-/// Longest wait at the end for the first replies of all nodes that were asked.
+/// Maximum time to wait at the end for outstanding first responses.
 const LAST_WAIT_NS: u64 = 30 * SEC;
 
 #[derive(Default)]
@@ -23,20 +23,20 @@ pub(in crate::measurements) struct Kubelets {
     namespace: String,
     asked: Vec<Asked>,
     next_ns: u64,
-    /// Cores and bytes, by `pod/container` and `node/service`.
+    /// CPU samples in cores and memory samples in bytes, by `pod/container` or `node/service`.
     by_container: BTreeMap<String, (Vec<f64>, Vec<u64>)>,
-    /// The latest failure.
+    /// The most recent scrape failure.
     pub(super) why: Option<Failure>,
 }
 
 struct Asked {
     node: String,
     call: cluster::Call,
-    /// When the first request is sent; `None` after its reply.
+    /// When the first request is sent. `None` once its response has arrived.
     first_ns: Option<u64>,
 }
 
-/// What is needed of a kubelet's `stats/summary`.
+/// The required fields of a kubelet's `stats/summary`.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Summary {
@@ -44,7 +44,7 @@ struct Summary {
     pods: Vec<Stats>,
 }
 
-/// Of a node, a pod or a container.
+/// Statistics of a node, pod or container.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 struct Stats {
@@ -151,7 +151,7 @@ impl Kubelets {
         }
     }
 
-    /// By nearest rank, as in ClusterLoader2.
+    /// Returns the nearest-rank percentile of each container, as in ClusterLoader2.
     pub(super) fn percentile(&self, percent: usize) -> Vec<Used> {
         let of_container = |(name, (cores, bytes)): (&String, &(Vec<f64>, Vec<u64>))| {
             let rank = (cores.len() * percent).div_ceil(100).saturating_sub(1);
@@ -168,7 +168,7 @@ impl Kubelets {
     }
 }
 
-/// Nodes on which the namespace has pods that are neither of a DaemonSet nor static.
+/// Returns the nodes that run pods of the namespace other than DaemonSet pods and static pods.
 fn with_more_than_daemons(namespace: &str) -> Result<BTreeSet<String>, Failure> {
     let within = Namespaces::only(vec![namespace.to_owned()]);
     let pods = Followed::start(&Selector::default(), &within, |scope| {

@@ -38,7 +38,7 @@ fn containers_may_use_what_the_file_says() {
     assert!(usage("none.yaml").is_err());
 }
 
-/// As `ComputePercentiles` in ClusterLoader2's `resource.go`.
+/// Matches `ComputePercentiles` in ClusterLoader2's `resource.go`.
 #[test]
 fn percentiles_are_those_of_what_kubelets_said() {
     let mut kubelets = Kubelets::default();

@@ -18,7 +18,7 @@ fn judged(metric: &str, limit: &str, latency: &Latency) -> Option<String> {
     judged_by(metric, limit, latency, latency.count)
 }
 
-/// `known` objects took a second, including those for which both events were received at once.
+/// `samples` objects took one second, including objects whose creation and condition arrived in the same event.
 fn judged_by(metric: &str, limit: &str, latency: &Latency, known: u64) -> Option<String> {
     let threshold = serde_json::json!({
         "conditionType": "Ready", "metric": metric, "threshold": limit,

@@ -1,4 +1,4 @@
-//! The connections between pods that the policies of a job will allow.
+//! The pod-to-pod connections that a job's network policies will allow.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -10,20 +10,20 @@ use crate::{execute::Work, file::text, namespaces};
 
 /// The only port on which kube-burner's pods listen.
 const PORT: u16 = 8080;
-/// The results of more connections do not fit into the memory of a plugin.
+/// The results for more connections would exceed the plugin's memory.
 const MAX_PAIRS: usize = 500_000;
 const NAME_LABEL: &str = "kubernetes.io/metadata.name";
 
 /// Namespace and name.
 pub(super) type Policy = (String, String);
-/// A client and a server, by the numbers of their addresses.
+/// A client and a server, as indexes into the address list.
 pub(super) type Pair = (usize, usize);
 
 #[derive(Default)]
 pub(super) struct Probes {
-    /// In the order of creation: clients wait for their first policies before they try the others.
+    /// In creation order, because clients wait for their first policies before they probe the others.
     pub(super) by_policy: Vec<(Policy, Vec<Pair>)>,
-    /// For each client, the servers that each policy is the first to allow.
+    /// For each client, the servers grouped by the first policy that allows them.
     planned: BTreeMap<usize, Vec<(usize, Vec<usize>)>>,
     pairs: BTreeSet<Pair>,
     addresses: Vec<String>,
@@ -48,7 +48,7 @@ struct Opened<'a> {
 }
 
 impl Probes {
-    /// Renders the job's policies, and looks up the pods that they select. `None` if the job has no policies.
+    /// Renders the job's policies and lists the pods that they select. Returns `None` if the job has no policies.
     pub(super) fn of(
         work: Work<'_>,
         run_id: &str,
@@ -125,7 +125,7 @@ impl Probes {
         Ok(())
     }
 
-    /// Numbers of the addresses of some pods.
+    /// Returns the address indexes of the pods that match a selector.
     fn select(&mut self, namespace: &str, selector: &Value) -> Result<Vec<usize>, Failure> {
         let key = (namespace.to_owned(), as_text(selector));
         if let Some(known) = self.pods.get(&key) {
@@ -146,7 +146,7 @@ impl Probes {
         Ok(numbers)
     }
 
-    /// The servers of each client, as JSON for the proxy. A pair that several policies allow is tried once.
+    /// Returns the servers of each client as JSON for the proxy. A pair that several policies allow is probed once.
     pub(super) fn plan(&self) -> String {
         let address = |number: &usize| self.addresses.get(*number).map_or("", String::as_str);
         let entry = |(policy, servers): &(usize, Vec<usize>)| Connections {
@@ -163,7 +163,7 @@ impl Probes {
         serde_json::to_string(&plan.collect::<BTreeMap<_, Vec<_>>>()).unwrap_or_default()
     }
 
-    /// When each pair first connected, in nanoseconds since 1970 by the client's clock, from the proxy's results.
+    /// Parses the proxy's results: when each pair first connected, in Unix nanoseconds on the client's clock.
     pub(super) fn opened(&self, json: &[u8]) -> Result<BTreeMap<Pair, u64>, Failure> {
         let by_client: BTreeMap<&str, Vec<Opened<'_>>> = serde_json::from_slice(json)
             .map_err(|error| Failure::new("invalid", format!("the proxy's results: {error}")))?;
@@ -185,7 +185,8 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
 }
 
-/// The namespaces of a peer. As in kube-burner, those that are selected by other labels than their names are not tried.
+/// Returns the namespaces of a peer. As in kube-burner, namespaces selected by any label other than their name are not
+/// probed.
 fn namespaces_of(peer: &Value, own: &str) -> Vec<String> {
     let selector = &peer["namespaceSelector"];
     if selector.is_null() && !peer["podSelector"].is_null() {
@@ -200,7 +201,7 @@ fn namespaces_of(peer: &Value, own: &str) -> Vec<String> {
     names.map(text).collect()
 }
 
-/// A LabelSelector, as kubectl's `--selector` takes it.
+/// Formats a LabelSelector in the syntax of kubectl's `--selector`.
 fn as_text(selector: &Value) -> String {
     let labels = selector["matchLabels"].as_object().into_iter().flatten();
     let labels = labels.map(|(key, value)| format!("{key}={}", text(value)));

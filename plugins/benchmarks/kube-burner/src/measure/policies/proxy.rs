@@ -1,28 +1,28 @@
-//! Talks to kube-burner's `netpolproxy` with `curl` in its own pod, as plugins cannot forward ports.
+//! Client for kube-burner's `netpolproxy`. It runs `curl` in the proxy's pod, because plugins cannot forward ports.
 
 use kperf_sdk::benchmark::prelude::*;
 
 use crate::measure::pod;
 
-/// Name of namespace, pod and container. The policies of kube-burner's files let this namespace in.
+/// Name of the namespace, pod and container. The policies in kube-burner's files allow ingress from this namespace.
 const NAME: &str = "network-policy-proxy";
 const IMAGE: &str = "quay.io/cloud-bulldozer/netpolproxy:latest";
-/// The pod runs a moment before its server listens.
+/// Retries, because the pod is running shortly before its server listens.
 const CURL: &str = "curl -fsS --noproxy '*' --retry 10 --retry-delay 1 --retry-connrefused";
 const URL: &str = "http://127.0.0.1:9002";
-/// A command has 8 KiB at most, and its reply 8 MiB.
+/// A command is limited to 8 KiB and its output to 8 MiB.
 const SENT_AT_ONCE: usize = 7 << 10;
 const READ_AT_ONCE: usize = 4 << 20;
 const TIMEOUT_NS: u64 = 30 * 60 * 1_000_000_000;
 const LOOK_MS: u64 = 500;
 
 pub(super) struct Proxy {
-    /// A folder in the pod, for texts that are longer than a command or a reply.
+    /// A directory in the pod for data that exceeds the size limit of a command or its output.
     folder: String,
 }
 
 impl Proxy {
-    /// Starts the pod, and returns when all clients have their part of the plan.
+    /// Starts the pod, and returns when all clients have received their part of the plan.
     pub(super) fn start(plan: &str) -> Result<Self, Failure> {
         pod::start(NAME, NAME, IMAGE, &[])?;
         let folder = shell("mktemp -d", &[])?;
@@ -69,7 +69,7 @@ impl Proxy {
     }
 }
 
-/// The proxy ends if it cannot reach a pod, so the wait fails then, too.
+/// Polls the proxy until `path` reports success. The proxy exits if it cannot reach a pod, which also fails the wait.
 fn wait_for(path: &str, what: &str) -> Result<(), Failure> {
     let end_ns = run::now_ns() + TIMEOUT_NS;
     run::progress(what, 0, 0);

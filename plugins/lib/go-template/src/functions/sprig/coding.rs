@@ -1,4 +1,4 @@
-//! Functions that encode and decode texts, and compute checksums.
+//! Encoding, decoding and checksum functions.
 
 use data_encoding::{BASE32, BASE64, Encoding, HEXLOWER};
 use serde_json::Value;

@@ -1,4 +1,4 @@
-//! Functions of lists.
+//! List functions.
 
 use serde_json::Value;
 

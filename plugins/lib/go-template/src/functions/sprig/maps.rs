@@ -1,4 +1,4 @@
-//! Functions of mappings.
+//! Dict functions.
 
 use serde_json::{Map, Value};
 
@@ -22,7 +22,7 @@ fn merged(all: &[Value], overwrites: bool) -> Result<Value, String> {
     Ok(merged.into())
 }
 
-/// Values that are empty or zero are always replaced.
+/// Merges `from` into `into`. Empty and zero values in `into` are always replaced.
 fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrites: bool) {
     for (key, new) in from.iter().filter(|(_, new)| !new.is_null()) {
         match (into.get_mut(key), new) {
@@ -35,7 +35,7 @@ fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrites: b
     }
 }
 
-/// `dig "a" "b" DEFAULT DICT` returns the value of `b` in the value of `a`.
+/// `dig "a" "b" DEFAULT DICT` returns `DICT.a.b`, or `DEFAULT` if a key is missing.
 fn dig(all: &[Value]) -> Result<Value, String> {
     let [keys @ .., default, whole] = all else {
         return Err("it needs keys, a default and a dict".to_owned());

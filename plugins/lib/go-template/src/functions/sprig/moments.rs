@@ -1,4 +1,5 @@
-//! Times and durations. A time is kept as the text that Go prints for it: `2017-12-31 10:20:00 +0000 UTC`.
+//! Date and duration functions. A time is represented as the string that Go prints for it:
+//! `2017-12-31 10:20:00 +0000 UTC`.
 
 use std::sync::Arc;
 
@@ -40,8 +41,8 @@ const DAYS: [&str; 7] = [
     "Wednesday",
 ];
 
-/// Elements of Go's layouts, the longer ones first. Each has a letter for its meaning, that of `strftime` if there is
-/// one.
+/// Elements of Go's time layouts, longest match first. Each maps to a specifier character, which is the `strftime`
+/// specifier where one exists.
 const LAYOUT: [(&str, char); 33] = [
     ("January", 'B'),
     ("Jan", 'b'),
@@ -78,7 +79,7 @@ const LAYOUT: [(&str, char); 33] = [
     (".999", 'F'),
 ];
 
-/// The parts of a time in UTC.
+/// A calendar date and time of day in UTC.
 struct Parts {
     year: i128,
     month: usize,
@@ -87,7 +88,7 @@ struct Parts {
     ns: i128,
 }
 
-/// Days from 1970 to the first of March of a year. Counted from March, leap days come last.
+/// Returns the days from the Unix epoch to 1 March of `year`. In a year that starts in March, the leap day comes last.
 fn days_to_march(year: i128) -> i128 {
     year * 365 + year.div_euclid(4) - year.div_euclid(100) + year.div_euclid(400) - 719_468
 }
@@ -183,7 +184,7 @@ impl Parts {
     }
 }
 
-/// Splits off the first element of a layout, if the layout begins with one.
+/// Splits off the first element of a layout, if the layout starts with an element.
 fn next(layout: &str) -> Option<(char, &str)> {
     let mut known = LAYOUT.iter();
     known.find_map(|(word, meaning)| Some((*meaning, layout.strip_prefix(word)?)))
@@ -207,7 +208,7 @@ fn format(mut layout: &str, unix_ns: i128) -> String {
     out
 }
 
-/// Reads parts of a time from the beginning of a text.
+/// Consumes the components of a time from the start of a string.
 struct Reader<'t>(&'t str);
 
 impl<'t> Reader<'t> {
@@ -238,7 +239,7 @@ impl<'t> Reader<'t> {
         Some(())
     }
 
-    /// Reads a fraction of a second such as `.5`, if there is one, in nanoseconds.
+    /// Reads an optional fraction of a second, such as `.5`, and returns it in nanoseconds.
     fn fraction(&mut self) -> i128 {
         let is_fraction = |rest: &str| rest.starts_with(|digit: char| digit.is_ascii_digit());
         match self.0.strip_prefix('.') {
@@ -251,7 +252,7 @@ impl<'t> Reader<'t> {
         }
     }
 
-    /// Reads a time zone, as seconds ahead of UTC.
+    /// Reads a time zone, and returns its offset east of UTC in seconds.
     fn zone(&mut self) -> Option<i128> {
         let sign = match self.take(1, |letter| "Z+-".contains(letter)) {
             "Z" => return Some(0),
@@ -265,7 +266,7 @@ impl<'t> Reader<'t> {
     }
 }
 
-/// Reads a time written in a layout, as nanoseconds since 1970.
+/// Parses a time in the given layout, and returns nanoseconds since the Unix epoch.
 fn parse(mut layout: &str, text: &str) -> Option<i128> {
     let mut reader = Reader(text);
     let mut parts = Parts {
@@ -332,7 +333,7 @@ fn printed(unix_ns: i128) -> Value {
     format(PRINTED, unix_ns).into()
 }
 
-/// A field or method of a time, such as `now.Unix`.
+/// Evaluates a field or method of a time, such as `now.Unix`.
 pub(super) fn part(text: &str, key: &str) -> Option<Value> {
     let unix_ns = parse(PRINTED, text)?;
     let parts = Parts::of(unix_ns);
@@ -356,7 +357,7 @@ pub(super) fn part(text: &str, key: &str) -> Option<Value> {
     i64::try_from(number).ok().map(Value::from)
 }
 
-/// Rounds a duration to the largest unit of which it has more than one.
+/// Rounds a duration down to the largest unit that it exceeds.
 fn rounded(ns: u64) -> String {
     const UNITS: [(u64, &str); 6] = [
         (365 * 86_400, "y"),
@@ -403,7 +404,7 @@ pub(super) const TABLE: Table = &[
     }),
 ];
 
-/// These functions use the present time if their argument is no time.
+/// Adds the functions that need the clock. They use the current time if their argument is not a time.
 pub(super) fn add(functions: &mut Functions, now: &Arc<dyn Fn() -> u64 + Send + Sync>) {
     let present = Arc::clone(now);
     functions.insert("now", Arity::exactly(0), move |_| {

@@ -1,4 +1,4 @@
-//! Calculations, and lists of numbers.
+//! Arithmetic and integer sequence functions.
 
 use serde_json::{Number, Value};
 
@@ -6,7 +6,7 @@ use super::{ANY, Arity, ONE, SOME, THREE, TWO, Table};
 use crate::functions::arguments::{MAX_LENGTH, argument, from_float};
 use crate::literal;
 
-/// Converts like sprig's `toInt64`, which reads texts as Go's literals.
+/// Converts like sprig's `toInt64`, which parses strings as Go literals.
 #[expect(clippy::cast_possible_truncation, reason = "saturating is as good")]
 pub(in crate::functions) fn int(value: &Value) -> i64 {
     let of_number = |number: &Number| {
@@ -62,7 +62,7 @@ fn fold_floats(arguments: &[Value], with: fn(f64, f64) -> f64) -> Result<Value, 
     from_float(numbers.reduce(with).unwrap_or(0.0))
 }
 
-/// Numbers from `start` up to but not including `stop`. Empty if `step` leads in the other direction.
+/// Returns the numbers from `start` up to but excluding `stop`. The list is empty if `step` has the wrong sign.
 pub(super) fn steps(start: i64, stop: i64, step: i64) -> Result<Vec<Value>, String> {
     let is_ahead = |at: i64| {
         if step > 0 { at < stop } else { at > stop }
@@ -79,7 +79,7 @@ pub(super) fn steps(start: i64, stop: i64, step: i64) -> Result<Vec<Value>, Stri
     Ok(numbers)
 }
 
-/// Numbers in the format of the shell command `seq`.
+/// Returns a space-separated sequence of numbers, with the arguments of the shell command `seq`.
 fn sequence(all: &[Value]) -> Result<Value, String> {
     let numbers: Vec<i64> = all.iter().map(int).collect();
     let (start, step, end) = match numbers.as_slice() {
@@ -94,16 +94,16 @@ fn sequence(all: &[Value]) -> Result<Value, String> {
     Ok(numbers.join(" ").into())
 }
 
-/// A decimal number, without the rounding errors of binary ones: 0.1 and 0.2 make 0.3.
+/// A decimal number, free of binary rounding errors: 0.1 + 0.2 is exactly 0.3.
 #[derive(Clone, Copy)]
 struct Decimal {
     digits: i128,
-    /// Number of digits after the point.
+    /// Number of decimal places.
     places: u32,
 }
 
 impl Decimal {
-    /// `None` if the value is too large or too small.
+    /// Returns `None` if the value is too large or too small.
     fn new(value: f64) -> Option<Self> {
         let text = value.to_string();
         let (whole, fraction) = text.split_once('.').unwrap_or((&text, ""));
@@ -119,7 +119,7 @@ impl Decimal {
     }
 
     fn calculate(self, operator: char, other: Self) -> Option<Self> {
-        /// Digits after the point in the result of a division.
+        /// Decimal places in the result of a division.
         const PLACES: u32 = 16;
         let places = self.places.max(other.places);
         let (digits, places) = match operator {
@@ -173,7 +173,7 @@ fn rounded(all: &[Value]) -> Result<Value, String> {
     from_float(whole / scale)
 }
 
-/// Cuts a number to one byte, as Go does for parts of an address.
+/// Truncates a number to its lowest byte, as Go does for the octets of an IP address.
 #[expect(clippy::cast_possible_truncation, reason = "the lowest byte is meant")]
 #[expect(clippy::cast_sign_loss, reason = "the lowest byte is meant")]
 pub(in crate::functions) fn byte(number: i64) -> u8 {

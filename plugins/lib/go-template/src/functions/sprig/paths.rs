@@ -1,4 +1,4 @@
-//! Paths of files, as Go's `path` has them.
+//! File path functions, with the semantics of Go's `path` package.
 
 use super::{ONE, OfText, Table};
 use crate::functions::arguments::{argument, string};
@@ -31,7 +31,7 @@ pub(super) const TABLE: Table = &[("isAbs", ONE, |all| {
     Ok(string(argument(all, 0))?.starts_with('/').into())
 })];
 
-/// The shortest path to the same file.
+/// Returns the shortest equivalent path, like Go's `path.Clean`.
 fn clean(path: &str) -> String {
     let is_rooted = path.starts_with('/');
     let mut parts: Vec<&str> = Vec::new();

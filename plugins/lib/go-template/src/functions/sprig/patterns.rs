@@ -6,7 +6,7 @@ use serde_json::Value;
 use super::{ONE, THREE, TWO, Table, numbers::int};
 use crate::functions::arguments::{argument, string};
 
-/// The regular expression, and the text to search.
+/// Returns the compiled regular expression and the string to search.
 fn given(all: &[Value]) -> Result<(Regex, &str), String> {
     let pattern = string(argument(all, 0))?;
     let regex = Regex::new(pattern).map_err(|error| format!("{pattern:?}: {error}"))?;

@@ -1,4 +1,4 @@
-//! Functions with random results, which repeat if the run has the same seed.
+//! Random functions. Their results are reproducible for a given run seed.
 
 use std::sync::{Arc, Mutex, PoisonError};
 

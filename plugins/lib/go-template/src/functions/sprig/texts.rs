@@ -1,4 +1,4 @@
-//! Functions for texts, and functions that work with any value.
+//! String functions, and functions that accept any value.
 
 use kperf_formats::go_json;
 use serde_json::Value;
@@ -30,7 +30,7 @@ fn indented(all: &[Value], before: &str) -> Result<Value, String> {
     Ok(format!("{before}{indent}{lines}").into())
 }
 
-/// The part between two offsets in bytes. An offset inside a character is moved to its beginning.
+/// Returns the substring between two byte offsets. An offset inside a character is moved to the start of the character.
 fn part(text: &str, start: usize, end: usize) -> &str {
     let start = text.floor_char_boundary(start);
     let end = text.floor_char_boundary(end);
@@ -53,14 +53,14 @@ fn substring(all: &[Value]) -> Result<Value, String> {
     Ok(part(whole, start, end).into())
 }
 
-/// Puts each argument in quotes, and leaves out those that are nil.
+/// Quotes each non-nil argument, and joins the results with spaces.
 fn quoted(all: &[Value], quote: fn(String) -> String) -> Result<Value, String> {
     let there = all.iter().filter(|value| !value.is_null());
     let texts = there.map(|value| text(value).map(quote));
     Ok(texts.collect::<Result<Vec<_>, _>>()?.join(" ").into())
 }
 
-/// Converts a value to texts, like sprig's `strslice`.
+/// Converts a value to a list of strings, like sprig's `strslice`.
 pub(super) fn texts_of(value: &Value) -> Result<Vec<String>, String> {
     match value {
         Value::Array(items) => {
@@ -78,7 +78,8 @@ fn numbered<'p>(parts: impl Iterator<Item = &'p str>) -> Value {
     Value::Object(parts.collect())
 }
 
-/// Splits a text. If `by` is empty, Rust adds empty parts at both ends, and Go does not.
+/// Splits a string. With an empty separator, Rust yields an empty part at each end and Go does not, so these are
+/// dropped.
 fn split<'t>(text: &'t str, by: &'t str) -> Vec<&'t str> {
     let parts = text.split(by);
     parts

@@ -1,4 +1,4 @@
-//! Splits addresses into their parts, and joins them.
+//! URL parsing and joining.
 
 use serde_json::{Map, Value, json};
 

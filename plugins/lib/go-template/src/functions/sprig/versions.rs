@@ -1,4 +1,4 @@
-//! Versions, and conditions on them.
+//! Semantic versions and version constraints.
 
 use std::cmp::Ordering;
 
@@ -26,7 +26,7 @@ pub(super) const TABLE: Table = &[
 #[derive(Clone, Debug, Default)]
 struct Version {
     numbers: [u64; 3],
-    /// How many of the three numbers were written.
+    /// How many of major, minor and patch were specified.
     given: usize,
     prerelease: String,
     metadata: String,
@@ -68,7 +68,7 @@ impl Version {
 
     fn order(&self, other: &Self) -> Ordering {
         let by_numbers = self.numbers.cmp(&other.numbers);
-        // A version is later than its own prereleases.
+        // A release sorts after its prereleases.
         let is_whole = |version: &Self| version.prerelease.is_empty();
         by_numbers
             .then(is_whole(self).cmp(&is_whole(other)))
@@ -85,7 +85,7 @@ impl Version {
             })
     }
 
-    /// The next version that differs in the first `numbers` numbers.
+    /// Returns the lowest later version that differs in the first `components` components.
     fn next(&self, numbers: usize) -> Self {
         let mut next = Self::default();
         let kept = numbers.saturating_sub(1);
@@ -106,7 +106,7 @@ struct Limit {
     version: Version,
 }
 
-/// Reads conditions such as `>= 1.2, <2.0`. `1.2 - 1.4` means `>=1.2 <=1.4`.
+/// Parses constraints such as `>= 1.2, <2.0`. `1.2 - 1.4` means `>=1.2 <=1.4`.
 fn limits(text: &str) -> Result<Vec<Limit>, String> {
     let mut limits: Vec<Limit> = Vec::new();
     let mut operator = String::new();
@@ -134,14 +134,14 @@ fn limits(text: &str) -> Result<Vec<Limit>, String> {
 
 impl Limit {
     fn allows(&self, version: &Version) -> bool {
-        // A prerelease matches only if the condition names a prerelease, too.
+        // A prerelease matches only if the constraint also names a prerelease.
         if !version.prerelease.is_empty() && self.version.prerelease.is_empty() {
             return false;
         }
         let own = &self.version;
         let is_from = version.order(own).is_ge();
         let is_before = |end: Version| version.order(&end).is_lt();
-        // `1.2` stands for all versions that begin with it.
+        // `1.2` matches every version that starts with `1.2`.
         let is_within = match own.given {
             3 => version.order(own).is_eq(),
             given => is_from && is_before(own.next(given)),
@@ -167,7 +167,7 @@ impl Limit {
     }
 }
 
-/// A field of a version, such as `(semver "1.2.3").Major`.
+/// Evaluates a field of a version, such as `(semver "1.2.3").Major`.
 pub(super) fn part(text: &str, key: &str) -> Option<Value> {
     let version = Version::parse(text).ok()?;
     let [major, minor, patch] = version.numbers;

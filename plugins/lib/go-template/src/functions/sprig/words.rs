@@ -1,4 +1,4 @@
-//! Functions that change the words and letters of a text.
+//! Case conversion, abbreviation and word wrapping.
 
 use super::OfText;
 
@@ -31,7 +31,7 @@ pub(super) const OF_TEXT: &[OfText] = &[
     ("camelcase", in_camel_case),
 ];
 
-/// Changes the first letter of each word.
+/// Applies `convert` to the first letter of each word.
 fn by_words(text: &str, joins: fn(char) -> bool, change: fn(char) -> String) -> String {
     let mut is_within = false;
     let letters = text.chars().map(|letter| {
@@ -49,13 +49,13 @@ fn is_connector(letter: char) -> bool {
     matches!(letter, '-' | '_') || letter.is_whitespace()
 }
 
-/// `HTTPServer` to `http_server`, `http2xx` to `http_2xx`, `Bld4Floor` to `bld4_floor`.
+/// Converts `HTTPServer` to `http_server`, `http2xx` to `http_2xx` and `Bld4Floor` to `bld4_floor`.
 fn in_lower_case(text: &str, connector: char) -> String {
     let letters: Vec<char> = text.chars().collect();
     let after = |at: usize| letters.get(at + 1).copied().unwrap_or_default();
     let mut out = String::new();
     let mut before = connector;
-    // If a word begins with digits, all digits that follow belong to it.
+    // If a word starts with digits, all following digits belong to it.
     let mut begins_with_digits = false;
     for (at, &letter) in letters.iter().enumerate() {
         if is_connector(letter) {
@@ -81,7 +81,7 @@ fn in_lower_case(text: &str, connector: char) -> String {
     out
 }
 
-/// Turns `http_server` into `HttpServer`. Of several connectors in a row, only the first is removed.
+/// Converts `http_server` to `HttpServer`. Of several consecutive connectors, only the first is removed.
 fn in_camel_case(text: &str) -> String {
     let mut out = String::new();
     let mut rest = text;
@@ -91,7 +91,7 @@ fn in_camel_case(text: &str) -> String {
         let gone = usize::from(!out.is_empty() && !after.is_empty());
         out.extend(connectors.chars().skip(gone));
         let (word, after) = after.split_at(after.find(is_connector).unwrap_or(after.len()));
-        // GOLANG becomes Golang, and goLang GoLang.
+        // GOLANG becomes Golang, and goLang becomes GoLang.
         let mut is_shouted = word.starts_with(char::is_uppercase);
         for (at, letter) in word.chars().enumerate() {
             is_shouted &= letter.is_uppercase();
@@ -106,7 +106,7 @@ fn in_camel_case(text: &str) -> String {
     out
 }
 
-/// Shortens a text to at most `width` letters, with dots where something is left out. The text at `offset` is kept.
+/// Abbreviates a string to at most `width` characters, using ellipses. The text at `offset` stays visible.
 pub(super) fn abbreviated(text: &str, offset: i64, width: i64) -> String {
     let letters: Vec<char> = text.chars().collect();
     let whole = || text.to_owned();
@@ -131,7 +131,7 @@ pub(super) fn abbreviated(text: &str, offset: i64, width: i64) -> String {
     format!("...{}", part(letters.len() - kept, kept))
 }
 
-/// Breaks a text into lines of at most `width` letters. Longer words are cut only if `cuts` is true.
+/// Wraps a string into lines of at most `width` characters. Longer words are split only if `break_words` is true.
 pub(super) fn wrapped(text: &str, width: usize, between: &str, cuts: bool) -> String {
     let width = width.max(1);
     let between = if between.is_empty() { "\n" } else { between };

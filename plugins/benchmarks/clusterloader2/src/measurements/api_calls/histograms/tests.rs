@@ -37,7 +37,7 @@ fn percentiles_are_prometheus() {
         answered("GET", "a", "resource", &[(1.0, 1), (f64::INFINITY, 2)]),
         answered("GET", "b", "resource", &[(1.0, 1), (f64::INFINITY, 2)]),
     ]);
-    // The slowest first; requests for resources with the same name in two API groups are added up.
+    // Sorted slowest first. Resources with the same name in two API groups are summed.
     let [post, get] = &all[..] else {
         panic!("{all:?}");
     };

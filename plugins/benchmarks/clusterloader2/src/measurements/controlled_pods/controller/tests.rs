@@ -46,7 +46,7 @@ fn a_deployment_is_done_when_new_pods_are_ready() {
         missing_pods: 1,
     };
     assert_eq!(of(old).shortfall("Deployment", lenient), None);
-    // Right after its creation there is no status at all.
+    // A newly created controller has no status.
     assert!(of(Value::Null).shortfall("Deployment", EXACT).is_some());
 }
 

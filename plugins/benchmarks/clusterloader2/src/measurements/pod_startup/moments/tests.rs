@@ -2,7 +2,7 @@ use super::*;
 use kperf_sdk::benchmark::tracking::Stamp;
 
 const SEC: u64 = 1_000_000_000;
-/// 2024-07-29T19:29:46Z, a little after which the run starts.
+/// The start of the run, shortly after 2024-07-29T19:29:46Z.
 const START_US: u64 = 1_722_281_386_250_000;
 
 fn stamp(received_ns: u64, api_unix_us: u64) -> Stamp {
@@ -31,11 +31,11 @@ const NEVER: Stamp = Stamp {
     exact: false,
 };
 
-/// Two pods that ran and one that was scheduled only.
+/// Two pods that ran, and one that was only scheduled.
 fn pods() -> [Tracked; 3] {
     let second = |seconds: u64| (START_US / 1_000_000 + seconds) * 1_000_000;
     [
-        // Created 0.75 s after the start of the second that the API server names.
+        // Created 0.75 s into the second that the API server reports.
         pod(
             "a",
             [
@@ -83,7 +83,7 @@ fn startup(definition: Definition) -> Startup {
     startup
 }
 
-/// Latencies in milliseconds, ascending, and the number of pods without one.
+/// Returns the latencies in milliseconds, ascending, and the number of pods without a latency.
 fn millis(startup: &Startup, definition: Definition, name: &str, set: PodSet) -> (Vec<u64>, usize) {
     let transition = definition
         .transitions()
@@ -99,7 +99,7 @@ fn since_2026_every_moment_is_a_receipt() {
     let definition = Definition::Watch2026;
     let startup = startup(definition);
     for (name, expected) in [
-        // The first event of pod b had its node already, so that there is no time between the two.
+        // The first event of pod b already had its node, so the latency is unknown.
         ("create_to_schedule", (vec![40, 1000], 1)),
         ("schedule_to_run", (vec![1000, 2460], 1)),
         ("run_to_watch", (vec![0, 0], 1)),
@@ -121,14 +121,14 @@ fn until_2026_four_clocks_are_mixed() {
     let definition = Definition::Api2024;
     let startup = startup(definition);
     for (name, expected) in [
-        // a: the scheduler's 0.9 s against second 0. b has no Event, c never ran.
+        // a: from second 0 to the scheduler's 0.9 s. b has no Event, and c never ran.
         ("create_to_schedule", (vec![900], 2)),
-        // a: second 2 against 0.9 s.
+        // a: from 0.9 s to second 2.
         ("schedule_to_run", (vec![1100], 2)),
-        // a: received at 0.25 + 3 s against second 2. b: at 2.25 s against second 3, which is before it.
+        // a: from second 2 to 0.25 + 3 s. b: from second 3 to 2.25 s, which is negative.
         ("run_to_watch", (vec![0, 1250], 1)),
         ("schedule_to_watch", (vec![2350], 2)),
-        // a: 3.25 s against second 0. b: 2.25 s against second 1.
+        // a: from second 0 to 3.25 s. b: from second 1 to 2.25 s.
         ("pod_startup", (vec![1250, 3250], 1)),
     ] {
         assert_eq!(
@@ -251,7 +251,7 @@ fn percentiles_are_nearest_ranks() {
         missing_at_most_ns: Vec::new(),
     };
     let percentiles = |count| [50, 90, 99].map(|percent| of(count).percentile_ns(percent));
-    // ceil(n p / 100), counted from 1.
+    // The rank is ceil(n * p / 100), counted from 1.
     assert_eq!(percentiles(0), [0, 0, 0]);
     assert_eq!(percentiles(1), [1, 1, 1]);
     assert_eq!(percentiles(10), [5, 9, 10]);
@@ -263,7 +263,7 @@ fn percentiles_are_nearest_ranks() {
 
 #[test]
 fn the_seeds_percentiles_come_out() {
-    // The ten run_to_watch times of the run of July 2024, in microseconds.
+    // The ten run_to_watch latencies of the run in July 2024, in microseconds.
     let times = [
         602_367, 626_701, 641_564, 1_368_008, 1_368_478, 1_374_463, 1_376_180, 1_378_102,
         1_382_020, 1_405_402,
@@ -301,7 +301,8 @@ fn a_pod_that_soon_succeeded_ran() {
         let whole = transitions.find(|one| one.name == POD_STARTUP).unwrap();
         let latencies = startup.latencies(whole, PodSet::All);
         assert!(latencies.sorted.is_empty());
-        // Received 4 s after the start of the run, which is 0.25 s after a full second; created 1 s after either.
+        // The event was received 4 s into the run, which started 0.25 s after a full second. The pod was created 1 s
+        // after the start of the run (receive time), or 1 s after the full second (API timestamp).
         let at_most_ns = match definition {
             Definition::Watch2026 => 3 * SEC,
             Definition::Api2024 => 3 * SEC + SEC / 4,
@@ -316,6 +317,6 @@ fn pods_of_the_first_list_existed_before() {
     assert!(!was_there(&pod, SEC));
     pod.stamps[CREATE].exact = false;
     assert!(was_there(&pod, SEC));
-    // Seen later, after an interruption of the watch.
+    // Observed after the initial list, following a watch interruption.
     assert!(!was_there(&pod, SEC / 4));
 }
