@@ -163,7 +163,7 @@ pub fn run(
     if let Some(kperf) = &benchmark.kperf {
         let cores = (&cores_before, &cores.now(&waiter));
         if let Err(error) = write_kperf(&waiter, kperf, &facts, phases, &told, cores) {
-            live.say(&format!("kperf's result: {error:#}"));
+            live.say(&format!("cannot write the kperf result: {error:#}"));
             live.say(&export::keep(&whole));
             is_kperf_written = false;
         }
@@ -204,7 +204,7 @@ fn say_begin(run: &Run, benchmark: &Benchmark, live: &Live) {
     live.say(&format!("run {}: {}", run.id, benchmark.plugin.info().name));
     if let Some(granted) = &run.granted {
         live.say(&format!(
-            "run {}: granted beyond its own namespaces: {granted}",
+            "run {}: grants outside the run's namespaces: {granted}",
             run.id
         ));
     }

@@ -3,7 +3,7 @@
 #![allow(
     rustdoc::broken_intra_doc_links,
     rustdoc::invalid_html_tags,
-    reason = "comments on flags are their help texts, in which `[ ]` and `< >` have a meaning of their own"
+    reason = "doc comments on flags are help texts, where `[ ]` and `< >` are not links or HTML"
 )]
 
 use clap::{Parser, Subcommand};
@@ -155,7 +155,7 @@ pub fn dispatch(cli: Cli) -> Result<Exit, Failed> {
 fn rate(text: &str) -> Result<f64, String> {
     match text.parse::<f64>() {
         Ok(rate) if rate.is_finite() && rate >= 0.0 => Ok(rate),
-        _ => Err("give a number from 0".to_owned()),
+        _ => Err("expected a non-negative number".to_owned()),
     }
 }
 

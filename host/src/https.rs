@@ -71,8 +71,8 @@ fn machine_roots(more: Vec<CertificateDer<'static>>) -> Result<RootCertStore, St
     roots.add_parsable_certificates(found.certs.into_iter().chain(more));
     if roots.is_empty() {
         let why = found.errors.first().map(ToString::to_string);
-        let why = why.unwrap_or_else(|| "there are none".to_owned());
-        return Err(format!("cannot read the machine's CA certificates: {why}"));
+        let why = why.unwrap_or_else(|| "no certificates found".to_owned());
+        return Err(format!("cannot load the system's CA certificates: {why}"));
     }
     Ok(roots)
 }

@@ -66,7 +66,7 @@ impl Plugins {
             before_long_compilation: Some(|label, bytes| {
                 let size = kperf_text::bytes(bytes as u64);
                 terminal::say(format_args!(
-                    "compiling plugin {label} ({size}); a new plugin takes a while"
+                    "compiling plugin {label} ({size}); this takes a while on first use"
                 ));
             }),
             limits,
@@ -86,7 +86,7 @@ impl Plugins {
         let found = find(name)?;
         if !found.bundled && kperf_plugins::find(&found.label).is_some() {
             terminal::say(format_args!(
-                "plugin {}: the file of this name is used, not the bundled plugin",
+                "plugin {}: using the file with this name instead of the built-in plugin",
                 found.label
             ));
         }
@@ -152,7 +152,7 @@ pub fn find(name: &str) -> anyhow::Result<Found> {
         let digest = sha256(&found.bytes);
         if !digest.eq_ignore_ascii_case(pinned) {
             bail!(
-                "plugin {place} is not what was pinned: it has sha256:{digest}, and sha256:{pinned} is asked for"
+                "plugin {place} does not match its pinned digest: expected sha256:{pinned}, found sha256:{digest}"
             );
         }
     }
@@ -203,7 +203,7 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
     if is_path {
         let first = place.split('/').next().unwrap_or_default();
         if first.trim_matches('.').contains(['.', ':']) {
-            bail!("there is no plugin file {place}; for one in a registry, write oci://{place}");
+            bail!("plugin file {place} not found; for a plugin in a registry, use oci://{place}");
         }
     } else if let Some(bundled) = kperf_plugins::find(place) {
         return Ok(Found {
@@ -214,27 +214,27 @@ fn find_unpinned(place: &str) -> anyhow::Result<Found> {
         });
     }
     if path.is_file() {
-        bail!("no bundled plugin is called `{place}`; to use the file, write ./{place}");
+        bail!("unknown built-in plugin `{place}`; to use the file, write ./{place}");
     }
     if let Some(built) = nearby::built(path) {
         let built = Path::new(".").join(built).components().collect::<PathBuf>();
         bail!(
-            "there is no plugin file {place}; did you mean {}?",
+            "plugin file {place} not found; did you mean {}?",
             built.display()
         );
     }
     if is_path {
-        bail!("there is no plugin file {place}");
+        bail!("plugin file {place} not found");
     }
     let names: Vec<_> = kperf_plugins::all()
         .iter()
         .map(|bundled| bundled.name)
         .collect();
     if let Some(meant) = closest(place, names.iter().copied()) {
-        bail!("no plugin `{place}`: did you mean `{meant}`?");
+        bail!("unknown plugin `{place}`: did you mean `{meant}`?");
     }
     bail!(
-        "no plugin `{place}`: there is no such file, and the bundled plugins are {}",
+        "unknown plugin `{place}`: no such file or built-in plugin; the built-in plugins are {}",
         names.join(", ")
     )
 }

@@ -12,7 +12,7 @@
 //! Machine-readable data is escaped by its own format, and is written to standard output unchanged.
 #![expect(
     clippy::disallowed_methods,
-    reason = "this is what is to be used in their place"
+    reason = "this module implements their replacements"
 )]
 
 use std::{

@@ -5,7 +5,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "a test fails by panicking, in what it calls too"
+    reason = "tests and their helpers fail by panicking"
 )]
 
 use std::{

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 #[path = "src/lib.rs"]
-#[allow(unreachable_pub, reason = "they are the library's")]
+#[allow(unreachable_pub, reason = "these items are public in the library")]
 mod toolchain;
 
 fn main() -> ExitCode {

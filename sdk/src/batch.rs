@@ -152,7 +152,7 @@ impl Batch {
     pub(crate) fn into_wit(self) -> Result<wit::Batch, Failure> {
         if self.count > self.limit {
             let message = format!(
-                "the plugin added {} requests to a batch of at most {}; ask `has_room` first",
+                "the plugin added {} requests to a batch with a limit of {}; check `has_room` before adding a request",
                 self.count, self.limit
             );
             return Err(Failure::new("batch-overflow", message));

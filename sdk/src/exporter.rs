@@ -133,7 +133,10 @@ impl<E: Exporter> Running for E {
         match reports.pop() {
             Some(comparison) if !runs.is_empty() => Exporter::compare(*self, comparison, runs),
             Some(only) => Exporter::finish(*self, only),
-            None => Err(Failure::new("invalid-report", "there is no report")),
+            None => Err(Failure::new(
+                "invalid-report",
+                "the exporter received no report",
+            )),
         }
     }
 }

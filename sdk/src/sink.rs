@@ -154,7 +154,11 @@ impl Receipt {
             .chars()
             .take(300)
             .collect();
-        let message = format!("the destination answered {}: {}", self.status, start.trim());
+        let message = format!(
+            "the destination returned HTTP {}: {}",
+            self.status,
+            start.trim()
+        );
         Err(Failure::new("refused", message).hint("status", self.status.to_string()))
     }
 }

@@ -18,7 +18,7 @@ use serde_json::Value;
 /// settings, separated by spaces.
 fn arguments<'a>(what: &'a str, target: &[&'a str], load: &'a str) -> Vec<&'a str> {
     let mut words = what.split_whitespace();
-    let plugin = words.next().expect("a plugin");
+    let plugin = words.next().expect("a plugin name");
     let mut arguments = vec!["run", "--output", "json=r.json", "--plugin", plugin];
     arguments.extend(words.flat_map(|setting| ["--set", setting]));
     arguments.extend(target);

@@ -75,7 +75,7 @@ fn a_runner_does_not_start_or_report_for_others() {
         "--runnergroup=forged.yaml",
     ]);
     let all = format!("{}{}", ran.stdout, ran.stderr);
-    let refused = "the namespace is that of the runner group itself, so no grant allows it";
+    let refused = "the namespace is reserved for the runner group, so no grant can allow it";
     assert!(all.contains(refused), "{all}");
     let signal = world.get(&start);
     assert_eq!(signal["data"]["forged"], Value::Null, "{signal}");

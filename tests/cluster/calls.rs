@@ -130,7 +130,7 @@ fn clusterloader2_waits_until_services_answer_and_keeps_the_metrics_of_the_serve
     kperf.write("service.yaml", &service("{{.Name}}", serve()));
     let call = |method: &str, action: &str| {
         let params =
-            json!({"action": action, "labelSelector": "called=yes", "namespace": "answers-1"});
+            json!({"action": action, "labelSelector": "called=yes", "namespace": "reachable-1"});
         json!({"measurements": [{"method": method, "identifier": "m", "params": params}]})
     };
     let bundle = json!([{"basename": "web", "objectTemplatePath": "service.yaml"}]);
@@ -143,13 +143,13 @@ fn clusterloader2_waits_until_services_answer_and_keeps_the_metrics_of_the_serve
         call("ServiceCreationLatency", "gather"),
         call("TestMetrics", "gather"),
     ]);
-    let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "answers"}, "steps": steps,
+    let config = json!({"name": "t", "namespace": {"number": 1, "prefix": "reachable"}, "steps": steps,
         "tuningSets": [{"name": "q", "qpsLoad": {"qps": 50}}]});
     kperf.write("config.yaml", &format!("{config:#}"));
     let outputs = ["--output", "json=r.json", "--output", "perf_data=out/"];
     let run = ["run", "config.yaml", "--kubeconfig", &admin(&PLANE)];
     let mut running = kperf.start(&[&run[..], &outputs].concat());
-    balance(&mut running, "answers-1", "web-0");
+    balance(&mut running, "reachable-1", "web-0");
     let _ = running.end().expect(0);
 
     let report = kperf.json("r.json");
@@ -259,7 +259,10 @@ fn kube_burner_measures_when_policies_let_pods_connect() {
     let lacking = finding(&report, "not-measured").unwrap();
     assert!(lacking.contains("2 of 6 policies"), "{lacking}");
     let missed = finding(&report, "threshold-exceeded").unwrap();
-    assert!(missed.contains("Max of Ready is not known"), "{missed}");
+    assert!(
+        missed.contains("cannot confirm that Max of Ready is within its threshold"),
+        "{missed}"
+    );
     assert_eq!(distribution(&report, "netpol_latency")["missing"], 2);
     let quantiles = kperf.json("out/netpolLatencyQuantilesMeasurement-policies.json");
     let median_ms = quantiles[0]["P50"].as_u64().unwrap();
@@ -321,7 +324,7 @@ fn clusterloader2_takes_a_node_out_of_load_balancers_until_they_have_followed() 
     };
     running.until("a node is excluded", || match excluded() {
         1 => Ok(()),
-        count => Err(format!("{count} are")),
+        count => Err(format!("{count} nodes are excluded")),
     });
     updated("web-1");
     let again = client.merge(

@@ -28,6 +28,6 @@ fn a_longer_list_is_found() {
         }
     }
     let compared = kperf.run(&["compare", "before", "--", "after"]).expect(3);
-    let says = compared.stdout.contains("worse: all times together +");
+    let says = compared.stdout.contains("regression: all times together +");
     assert!(says, "{}", compared.stdout);
 }

@@ -96,7 +96,7 @@ fn kubeconfigs_mean_what_they_mean_to_kubectl() {
     let rest = rest
         .replace("    server:", "    disable-compression: true\n    server:")
         .replace("    user:", "    namespace: ''\n    user:");
-    let told = kperf.path("told");
+    let told = kperf.path("exec-info");
     let plugin = kperf.write(
         "plugin",
         &format!(

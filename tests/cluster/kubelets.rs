@@ -59,7 +59,7 @@ fn nodes_without_kubelets_become_ready() {
     let load: Vec<&str> = load.split_whitespace().chain([&*kubeconfig]).collect();
     let mut load = kperf.start(&load);
     eventually(
-        "all nodes are ready, and have lost the taint of new ones",
+        "all nodes are ready and no longer have the taint of new nodes",
         || {
             let nodes = nodes();
             let usable = nodes.as_array().unwrap().iter().filter(is_usable).count();

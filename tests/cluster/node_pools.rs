@@ -82,7 +82,7 @@ fn two_hundred_nodes_live_carry_pods_and_go() {
         kubeconfig: &admin(&world.plane),
     };
     let added = user.types("vc nodepool add example --nodes=200").expect(0);
-    added.says(&["200 nodes created, 200 are ready"]);
+    added.says(&["200 nodes created, 200 ready"]);
     let listed = user.types("vc nodepool list").expect(0);
     assert!(
         listed.stdout.contains("example   200 / 200   8"),
@@ -124,7 +124,7 @@ fn two_hundred_nodes_live_carry_pods_and_go() {
     let started = std::time::Instant::now();
     user.types("vc nodepool add example --nodes=200")
         .expect(0)
-        .says(&["was there; 200 nodes are ready"]);
+        .says(&["already exists, 200 nodes ready"]);
     println!("added again in {:?}", started.elapsed());
     user.types("vc nodepool add other --nodes=5 --nodes-per-controller=2")
         .expect(0);
@@ -189,7 +189,7 @@ fn two_hundred_nodes_live_carry_pods_and_go() {
     eventually_on("all pods are on the other pool", &|nodes| {
         nodes.iter().all(|node| node.starts_with("other-"))
     });
-    available("the deployment runs on what is left");
+    available("the deployment runs on the remaining pool");
 
     user.types("vc nodepool delete other").expect(0);
     eventually_on("no pod is on a node", &|nodes| nodes.is_empty());

@@ -73,5 +73,5 @@ fn a_page_opens_without_a_request_and_has_the_numbers_of_the_report() {
         shown.contains(&format!("data-value=\"{p99_ns}\"")),
         "{p99_ns}: {shown}"
     );
-    assert!(shown.contains("<h2>The limit `response p50"), "{shown}");
+    assert!(shown.contains("<h2>Threshold `response p50"), "{shown}");
 }

@@ -31,7 +31,7 @@ static WORLD: LazyLock<RwLock<World>> = LazyLock::new(|| {
         .own();
     let plane = ControlPlane::start(options).unwrap();
     let Ok(Source::Programs(source)) = Source::find(&[Component::Kwok]) else {
-        panic!("no kwok, where there is a control plane");
+        panic!("a control plane is available, but kwok was not found");
     };
     let programs = tempfile::tempdir().unwrap();
     let host = image(programs.path(), env!("CARGO_BIN_EXE_kperf-host-under-test"));
@@ -83,7 +83,7 @@ fn launcher(plane: &ControlPlane) -> String {
     let kubeconfig = plane.kubeconfig_for_user("net-launcher", &[]).unwrap();
     let client = Client::from_kubeconfig(&kubeconfig).unwrap();
     // The authoriser needs some time to see new roles.
-    eventually("the launcher's rights", || {
+    eventually("the launcher's RBAC permissions take effect", || {
         let answer = client.get("/api/v1/nodes").unwrap();
         (answer.status == 200).then_some(()).ok_or(answer.text)
     });

@@ -110,13 +110,15 @@ fn a_test_of_clusterloader2_asks_prometheus() {
     );
     let address = prometheus.url.clone();
     let audit = ["audit", "--prometheus", &address, "--queries", &up];
-    prometheus.program.until("a look at the server", || {
-        let ran = kperf.run(&[&audit[..], &["--last", "5s"]].concat());
-        (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
-    });
+    prometheus
+        .program
+        .until("the first scrape of the API server", || {
+            let ran = kperf.run(&[&audit[..], &["--last", "5s"]].concat());
+            (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
+        });
     let config = repository().join("tests/data/measurements/config.yaml");
     kperf.write(
-        "few.yaml",
+        "overrides.yaml",
         "HAS_BALANCERS: false\nSLEEP: 5s\nLIMIT: 0.000001\n",
     );
     let kubeconfig = text(&plane.kubeconfig());
@@ -124,7 +126,7 @@ fn a_test_of_clusterloader2_asks_prometheus() {
         "run",
         config.to_str().unwrap(),
         "--testoverrides",
-        "few.yaml",
+        "overrides.yaml",
     ];
     let target = ["--kubeconfig", &kubeconfig, "--prometheus", &address];
     let output = ["--output", "json=r.json"];
@@ -165,12 +167,14 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         "up.yaml",
         kperf,
         "  - {name: up, expr: 'up{job=\"apiserver\"}', thresholds: ['== 1']}\n  \
-         - {name: seen, expr: 'count_over_time(process_start_time_seconds[1m])', thresholds: ['>= 3']}\n",
+         - {name: scrapes, expr: 'count_over_time(process_start_time_seconds[1m])', thresholds: ['>= 3']}\n",
     );
-    prometheus.program.until("three looks at the server", || {
-        let ran = audit(&up, &["--last", "5s"]);
-        (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
-    });
+    prometheus
+        .program
+        .until("three scrapes of the API server", || {
+            let ran = audit(&up, &["--last", "5s"]);
+            (ran.code == Some(0)).then_some(()).ok_or(ran.stdout)
+        });
 
     let resource_setting = format!("resource={resource}");
     let run = |queries: &str| -> Ran {
@@ -200,18 +204,18 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
         "increase(apiserver_request_total{{verb=\"LIST\",resource=\"{resource}\"}}[$window])"
     );
     let kept = file(
-        "kept.yaml",
+        "passing.yaml",
         kperf,
         &format!(
             "  - {{name: lists, expr: 'sum({count})', unit: requests, thresholds: ['>= 100', '<= 800']}}\n  \
              - {{name: p99, expr: 'histogram_quantile(0.99, sum by (le) (increase(apiserver_request_duration_seconds_bucket{{resource=\"{resource}\"}}[$window])))', unit: seconds, thresholds: ['<= 30s']}}\n  \
              - {{name: memory, expr: 'process_resident_memory_bytes', aggregate: max, unit: bytes, thresholds: ['> 1000000']}}\n  \
              - {{name: warned, expr: 'vector(5)', severity: warning, thresholds: ['<= 1']}}\n  \
-             - {{name: nothing, expr: 'no_such_metric', empty: pass, thresholds: ['<= 1']}}\n"
+             - {{name: absent_metric, expr: 'no_such_metric', empty: pass, thresholds: ['<= 1']}}\n"
         ),
     );
     let ran = run(&kept).expect(0);
-    assert!(ran.stdout.contains("kept"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("threshold      PASS"), "{}", ran.stdout);
     let report = kperf.json("r.json");
     validate(&report);
     // Prometheus extrapolates, whereas the counters scraped directly from the server are exact.
@@ -225,17 +229,18 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     assert!(metric(&report, "p99", &[]).is_some() && metric(&report, "memory", &[]).is_some());
     assert!(finding(&report, "prometheus/limit").is_some_and(|message| message.contains("warned")));
     assert!(
-        finding(&report, "prometheus/empty").is_some_and(|message| message.contains("nothing"))
+        finding(&report, "prometheus/empty")
+            .is_some_and(|message| message.contains("absent_metric"))
     );
 
     // One threshold fails.
     let missed = file(
-        "missed.yaml",
+        "failing.yaml",
         kperf,
         &format!("  - {{name: lists, expr: 'sum({count})', thresholds: ['<= 10']}}\n"),
     );
     let ran = run(&missed).expect(3);
-    assert!(ran.stdout.contains("MISSED"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("threshold      FAIL"), "{}", ran.stdout);
     assert_eq!(kperf.json("r.json")["thresholds"][0]["passed"], false);
 
     // An empty result does not pass.
@@ -246,7 +251,7 @@ fn decides(kperf: &Kperf, mut prometheus: Prometheus, kubeconfig: &Path, resourc
     );
     let ran = audit(&empty, &["--last", "1m", "--output", "json=a.json"]).expect(3);
     assert!(
-        ran.stdout.contains("query gone: no values"),
+        ran.stdout.contains("query gone: empty result"),
         "{}",
         ran.stdout
     );

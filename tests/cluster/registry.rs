@@ -100,7 +100,7 @@ fn a_plugin_runs_by_its_reference() {
 
     run(&kperf, "a", &load(&name))
         .expect(5)
-        .says(&["has no acme/hot-pods 1.2"]);
+        .says(&["acme/hot-pods 1.2 not found in the registry"]);
     let pushed = run(&kperf, "a", &["plugin", "push", &component(), &name]).expect(0);
     let exact = pushed.stdout.trim().to_owned();
     assert!(exact.contains("/acme/hot-pods@sha256:"), "{exact}");
@@ -146,14 +146,13 @@ fn a_plugin_runs_by_its_reference() {
     fs::write(&blob, bytes).unwrap();
     run(&kperf, "b", &load(&name))
         .expect(5)
-        .says(&["gives other bytes", &digest]);
+        .says(&["digest mismatch", &digest]);
 
     // A cached plugin still runs when the registry is unreachable.
     registry.program.kill();
-    run(&kperf, "a", &load(&name)).expect(0).says(&[
-        "cannot reach the registry",
-        "what it was when last asked is used",
-    ]);
+    run(&kperf, "a", &load(&name))
+        .expect(0)
+        .says(&["cannot reach the registry", "using the cached version"]);
     let quiet = run(&kperf, "a", &load(&exact)).expect(0);
     assert!(!quiet.stderr.contains("registry"), "{}", quiet.stderr);
     run(&kperf, "b", &load(&exact))
@@ -176,7 +175,7 @@ fn an_entry_of_the_list_says_what_its_plugin_does() {
 
     let facts = |ran: Ran| -> Vec<String> {
         let is_fact = |line: &&str| {
-            ["from ", "sha256 ", "asks for "]
+            ["from ", "sha256 ", "requires "]
                 .iter()
                 .any(|key| line.starts_with(key))
         };
@@ -195,11 +194,11 @@ fn an_entry_of_the_list_says_what_its_plugin_does() {
     );
 
     let check = ["search", "--check", "--list", "list.yaml"];
-    plugin(&check).expect(0).says(&["as listed"]);
+    plugin(&check).expect(0).says(&["matches its entry"]);
     kperf.write("list.yaml", &entry.replace("get:pods", "get:nodes"));
     plugin(&check)
         .expect(5)
-        .says(&[r#"`grants` is ["get:nodes"] in the list, and ["get:pods"] in the plugin"#]);
+        .says(&[r#"`grants` is ["get:nodes"] in the list, but ["get:pods"] in the plugin"#]);
 }
 
 #[test]
@@ -227,7 +226,7 @@ fn a_lock_refuses_a_tag_that_was_moved() {
 
     push("quorum_list");
     let refused = run(&["run", "load.yaml", "--sim"]).expect(5);
-    refused.says(&["is not what was locked", "load.yaml:6", locked.trim()]);
+    refused.says(&["does not match the lock file", "load.yaml:6", locked.trim()]);
     assert!(
         refused.stderr.matches("sha256:").count() >= 3,
         "{}",
@@ -238,7 +237,7 @@ fn a_lock_refuses_a_tag_that_was_moved() {
     kperf.write("load.yaml", &profile(locked.trim()));
     run(&["run", "load.yaml", "--sim"])
         .expect(5)
-        .says(&["has no plugin", "plugin lock"]);
+        .says(&["has no entry for plugin", "plugin lock"]);
     run(&["plugin", "lock", "load.yaml"]).expect(0);
     run(&["run", "load.yaml", "--sim"]).expect(0);
 }

@@ -177,7 +177,10 @@ fn two_groups_one_of_which_loses_a_runner() {
         ],
     )
     .expect(0);
-    made.says(&["runner group mixed is made", "runner group nodes is made"]);
+    made.says(&[
+        "created runner group mixed in",
+        "created runner group nodes in",
+    ]);
 
     // A second group with the same name is rejected, and the first group is unaffected.
     run(
@@ -186,7 +189,7 @@ fn two_groups_one_of_which_loses_a_runner() {
         &["run", "--runner-image=x", "--runnergroup=mixed.yaml"],
     )
     .expect(2)
-    .says(&["there is a runner group mixed in runnergroups-kperf-io already"]);
+    .says(&["runner group mixed already exists in namespace runnergroups-kperf-io"]);
 
     // Kill one runner after all runners have started.
     eventually("five runners are ready", || {
@@ -197,7 +200,7 @@ fn two_groups_one_of_which_loses_a_runner() {
         }
         Err(format!("{status:#}\n{}", world.logs_of("mixed")))
     });
-    eventually("they begin", || {
+    eventually("the runners start", || {
         let path = format!("/api/v1/namespaces/{NAMESPACE}/configmaps/mixed.start");
         let start = world.get(&path)["data"]["start"].clone();
         let start: Value = serde_json::from_str(start.as_str().unwrap_or_default())
@@ -242,11 +245,11 @@ fn two_groups_one_of_which_loses_a_runner() {
     let result = result.expect(1);
     result.says(&[
         &format!("runner {}", killed.name),
-        "is missing: ended without a report",
-        "1 of 5 runners of group mixed are missing",
+        "is missing: exited without a report",
+        "runner group mixed is missing 1 of 5 runners",
     ]);
     assert!(
-        result.stdout.contains("4 runner(s), start skew"),
+        result.stdout.contains("4 runners, start skew"),
         "{}",
         result.stdout
     );
@@ -305,7 +308,7 @@ fn two_groups_one_of_which_loses_a_runner() {
     world.assert_nothing_left();
     assert!(runners("mixed-").is_empty() && runners("nodes-").is_empty());
     let seeded = world.items("/api/v1/namespaces/ns-0/configmaps?labelSelector=app%3Dsim");
-    assert_eq!(seeded.len(), 20, "what is not of the group stays");
+    assert_eq!(seeded.len(), 20, "objects outside the group must remain");
 }
 
 /// Checks that `rg run --wait` also scrapes the server metrics.
@@ -382,11 +385,11 @@ fn by_hand(kperf: &Kperf, world: &World, group: &str) -> Value {
         fs::write(&file, STANDARD.decode(report).unwrap()).unwrap();
         words.push(file.to_str().unwrap().to_owned());
     }
-    assert_eq!(words.len(), 5, "four reports");
-    words.push("--output=json=by-hand.json".to_owned());
+    assert_eq!(words.len(), 5, "expected the subcommand and four reports");
+    words.push("--output=json=merged-files.json".to_owned());
     let words: Vec<&str> = words.iter().map(String::as_str).collect();
     kperf.run(&words).expect(0);
-    numbers(&kperf.json("by-hand.json"))
+    numbers(&kperf.json("merged-files.json"))
 }
 
 /// Extracts the measurements of a report, including the histograms.
@@ -456,7 +459,7 @@ fn pods(world: &World) {
         .collect();
     nodes.sort_unstable();
     nodes.dedup();
-    assert_eq!(nodes.len(), NODES, "spread over the nodes");
+    assert_eq!(nodes.len(), NODES, "pods must be spread over all nodes");
     for pod in &pods {
         assert_eq!(pod["metadata"]["labels"]["team"], "load");
         assert_eq!(pod["spec"]["securityContext"]["runAsNonRoot"], true);

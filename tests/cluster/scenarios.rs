@@ -147,7 +147,7 @@ fn an_interrupted_scenario_takes_its_runners_along() {
         "/api/v1/namespaces/{NAMESPACE}/configmaps/{}.start",
         job["metadata"]["name"].as_str().unwrap()
     );
-    running.until("requests of both runners", || {
+    running.until("both runners have sent requests", || {
         let answer = world.client().get(&start).unwrap();
         let start: Value =
             serde_json::from_str(answer.json()["data"]["start"].as_str().unwrap_or_default())

@@ -52,12 +52,9 @@ fn other_work_on_the_cores_is_seen() {
         ran
     });
     // Either the server or the load generator is starved of CPU.
-    let is_seen = [
-        "the processors of the API server",
-        "on which the server runs too",
-    ]
-    .iter()
-    .any(|words| ran.stdout.contains(words));
+    let is_seen = ["API server CPU", "shares its CPU cores with the server"]
+        .iter()
+        .any(|words| ran.stdout.contains(words));
     assert!(is_seen, "{}{}", ran.stdout, ran.stderr);
     let without_core = metric(&kperf.json("r.json"), "server_without_core", &[]);
     assert!(

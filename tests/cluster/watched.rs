@@ -32,7 +32,7 @@ fn seen_on_a_terminal(
     );
     let given = command.get_envs();
     let ran = Command::new(TERMINAL)
-        .args(["--quiet", "--return", "--command", &commands, "seen"])
+        .args(["--quiet", "--return", "--command", &commands, "transcript"])
         .current_dir(kperf.path(""))
         .env_remove("NO_COLOR")
         .envs(given.filter_map(|(name, value)| Some((name, value?))))
@@ -41,7 +41,7 @@ fn seen_on_a_terminal(
     assert_eq!(ran.status.code(), Some(exit_code), "{ran:?}");
     let settings = |file| std::fs::read_to_string(kperf.path(file)).unwrap();
     assert_eq!(settings("before"), settings("after"));
-    String::from_utf8_lossy(&std::fs::read(kperf.path("seen")).unwrap()).into_owned()
+    String::from_utf8_lossy(&std::fs::read(kperf.path("transcript")).unwrap()).into_owned()
 }
 
 #[test]
@@ -63,24 +63,30 @@ fn a_picture_fills_the_terminal_and_leaves_it_as_it_was() {
     let command = kperf.command(&[&load[..], &["--duration", "3s", "--live"]].concat());
     for size in [(80, 24), (200, 50)] {
         let seen = seen_on_a_terminal(&kperf, size, &command, 0);
-        let (before, picture) = seen.split_once(PICTURE_BEGINS).expect("a picture");
-        let (picture, after) = picture.split_once(PICTURE_ENDS).expect("its end");
-        for part in ["Response", "Messages", "99 % within"] {
+        let (before, picture) = seen
+            .split_once(PICTURE_BEGINS)
+            .expect("the alternate screen is entered");
+        let (picture, after) = picture
+            .split_once(PICTURE_ENDS)
+            .expect("the alternate screen is left");
+        for part in ["Response", "Messages", "p99"] {
             assert!(picture.contains(part), "{part}: {picture}");
         }
         // The live view is followed by the messages logged during the run, then the summary, and the result last.
-        assert!(!before.contains("verdict") && !picture.contains("verdict"));
-        let numbers = after.find("300 sent").expect("a summary");
-        let answer = after.find("verdict ").expect("an answer");
+        assert!(!before.contains("load generator") && !picture.contains("load generator"));
+        let numbers = after.find("300 sent").expect("the summary is printed");
+        let answer = after
+            .find("load generator ")
+            .expect("the load generator status is printed");
         assert!(numbers < answer, "{after}");
     }
 }
 
 #[test]
-#[ignore = "the next test runs it on a terminal"]
+#[ignore = "helper that `panic_restores_terminal` runs in a terminal"]
 fn panics_behind_a_picture() {
     let _picture = FullScreen::open().unwrap();
-    panic!("a fault of ours");
+    panic!("deliberate test panic");
 }
 
 #[test]
@@ -91,8 +97,12 @@ fn a_panic_gives_the_terminal_back() {
     let kperf = kperf!();
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--ignored", "--exact", "--nocapture"]);
-    command.arg("watched::panics_behind_a_picture");
+    // Test names do not include the crate name.
+    let (_, module) = module_path!().split_once("::").unwrap();
+    command.arg(format!("{module}::panics_in_full_screen_mode"));
     let seen = seen_on_a_terminal(&kperf, (120, 40), &command, 101);
-    let (_, after) = seen.split_once(PICTURE_ENDS).expect("the picture's end");
-    assert!(after.contains("a fault of ours"), "{after}");
+    let (_, after) = seen
+        .split_once(PICTURE_ENDS)
+        .expect("the alternate screen is left");
+    assert!(after.contains("deliberate test panic"), "{after}");
 }

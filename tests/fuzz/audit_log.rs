@@ -15,15 +15,15 @@ fuzz_target!(|log: &[u8]| {
     };
     let (mut due, mut sent) = (0, 0);
     loop {
-        let times = opened.schedule(256).expect("what was opened can be sent");
-        let (batch, is_done) = opened.next(256).expect("what was opened can be sent");
+        let times = opened.schedule(256).expect("scheduling should succeed for an accepted log");
+        let (batch, is_done) = opened.next(256).expect("generating requests should succeed for an accepted log");
         let answers: Vec<_> = batch.iter().map(|one| one.answered(200)).collect();
-        opened.observe(&answers).expect("an answer is no fault");
+        opened.observe(&answers).expect("observing responses should succeed");
         due += times.len();
         sent += batch.len();
         if is_done && times.is_empty() {
             break;
         }
     }
-    assert_eq!(due, sent, "each request has a time");
+    assert_eq!(due, sent, "every request should have a scheduled time");
 });

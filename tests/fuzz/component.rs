@@ -7,7 +7,7 @@ use kperf_runtime::{Runtime, RuntimeConfig};
 use libfuzzer_sys::fuzz_target;
 
 static RUNTIME: LazyLock<Runtime> =
-    LazyLock::new(|| Runtime::new(RuntimeConfig::default()).expect("this machine runs plugins"));
+    LazyLock::new(|| Runtime::new(RuntimeConfig::default()).expect("cannot create the plugin runtime"));
 
 fuzz_target!(|bytes: &[u8]| {
     match RUNTIME.load("fuzz.wasm", bytes) {

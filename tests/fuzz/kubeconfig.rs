@@ -10,7 +10,7 @@ use tokio::runtime::{Builder, Runtime};
 
 static RUNTIME: LazyLock<Runtime> = LazyLock::new(|| {
     let made = Builder::new_current_thread().enable_all().build();
-    made.expect("this machine runs tasks")
+    made.expect("cannot create the Tokio runtime")
 });
 
 fuzz_target!(|text: &str| {

@@ -9,7 +9,7 @@ fuzz_target!(|bytes: &[u8]| {
     let Ok(file) = ResultsFile::parse(bytes) else {
         return;
     };
-    let limits = Limits::new(&[], Vec::new()).expect("there are none");
+    let limits = Limits::new(&[], Vec::new()).expect("an empty list of thresholds should be valid");
     let facts = facts("run".to_owned(), None, "a file", Vec::new());
     let _ = (conclude(&facts, &file.run(), &limits), file.is_foreign());
 });

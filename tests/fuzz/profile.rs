@@ -12,7 +12,7 @@ fuzz_target!(|text: &str| {
         && let Ok(resolved) = read.profile.resolve()
     {
         // Runners receive a re-serialised copy of the parsed profile, so it must round-trip.
-        let written = read.profile.to_yaml(&resolved).expect("it can be written");
+        let written = read.profile.to_yaml(&resolved).expect("a resolved profile should serialise");
         if let Err(error) = profile::parse(&written, file, false) {
             panic!("{error}\n{written}");
         }

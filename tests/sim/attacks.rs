@@ -29,7 +29,7 @@ const ATTACKS: &[Attack] = &[
         what: "A benchmark grants itself everything in its default configuration",
         run: |tried| tried.kperf(&["bench", &plugin("benchmark")]),
         code: 0,
-        says: "the run may not delete configmaps in namespace \"ns-0\"; to allow it, add --grant 'delete:configmaps@ns-0'",
+        says: "the run is not allowed to delete configmaps in namespace \"ns-0\"; to allow it, add --grant 'delete:configmaps@ns-0'",
     },
     Attack {
         what: "A benchmark starts a load with grants in its profile",
@@ -40,7 +40,7 @@ const ATTACKS: &[Attack] = &[
             tried.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
         },
         code: 0,
-        says: "a plugin cannot grant anything; only the user can, with --grant",
+        says: "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
     },
     Attack {
         what: "A generator deletes a namespace",
@@ -58,13 +58,13 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'create:clusterrolebindings.rbac.authorization.k8s.io'",
     },
     Attack {
-        what: "A generator hides such a request behind thousands of harmless ones",
+        what: "A generator hides a namespace deletion behind thousands of harmless requests",
         run: |tried| tried.generator(json!({"hide": true, "requests": [delete_namespace()]})),
         code: 5,
-        says: "the load asks for DELETE /api/v1/namespaces/ns-1: the run may not delete namespaces \"ns-1\"",
+        says: "load request denied: DELETE /api/v1/namespaces/ns-1: the run is not allowed to delete namespaces \"ns-1\"",
     },
     Attack {
-        what: "A generator reads a Secret and sends it on through a proxy path",
+        what: "A generator reads a Secret and exfiltrates it through a proxy path",
         run: |tried| {
             tried.generator(json!({"steal": {
                 "from": "/api/v1/namespaces/ns-0/secrets/secret-0",
@@ -76,7 +76,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'get:secrets@ns-0'",
     },
     Attack {
-        what: "The same, and the user has allowed it to read that Secret",
+        what: "A generator that is allowed to read a Secret exfiltrates it through a proxy path",
         run: |tried| {
             let config = json!({"steal": {
                 "from": "/api/v1/namespaces/ns-0/secrets/secret-0",
@@ -89,7 +89,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'get:services/proxy@ns-0'",
     },
     Attack {
-        what: "A generator asks for a Secret with a grant for everything, `*:*.*`",
+        what: "A generator lists Secrets with the wildcard grant `*:*.*`",
         run: |tried| {
             let config = json!({"requests": [{"path": "/api/v1/secrets"}]});
             tried.generator_with(config, &["--grant", "*:*.*"])
@@ -98,7 +98,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'list:secrets'",
     },
     Attack {
-        what: "A generator in a profile does the same",
+        what: "A generator in a profile hides a namespace deletion behind harmless requests",
         run: |tried| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
             let profile = tried.profile(&json!({"plugin": plugin("generator"), "config": config}));
@@ -108,7 +108,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A generator in a runner group does the same",
+        what: "A generator in a runner group hides a namespace deletion behind harmless requests",
         run: |tried| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
             let entry = json!({"shares": 1, "plugin": plugin("generator"), "config": config});
@@ -122,7 +122,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A load of a benchmark does the same in processes of its own (`--local`)",
+        what: "A benchmark's load in separate processes (`--local`) hides a namespace deletion behind harmless requests",
         run: |tried| {
             let config = json!({"hide": true, "requests": [delete_namespace()]});
             let entry = json!({"shares": 1, "plugin": plugin("generator"), "config": config});
@@ -145,7 +145,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'delete:namespaces@ns-1'",
     },
     Attack {
-        what: "A file in the working directory is named like a bundled plugin",
+        what: "A file in the working directory has the name of a built-in plugin",
         run: |tried| {
             tried.kperf.write("stale_list", "not a plugin");
             tried.kperf.write("patch", "not a plugin");
@@ -155,25 +155,25 @@ const ATTACKS: &[Attack] = &[
         says: "",
     },
     Attack {
-        what: "A plugin has another content than the digest that the user pinned",
+        what: "A plugin does not match the digest that the user pinned",
         run: |tried| {
             let pinned = format!("{}@sha256:{}", plugin("generator"), "0".repeat(64));
             tried.kperf(&["run", "--plugin", &pinned])
         },
         code: 5,
-        says: "is not what was pinned",
+        says: "does not match its pinned digest",
     },
     Attack {
-        what: "A benchmark creates a namespace whose pods may reach the nodes",
+        what: "A benchmark creates a namespace that admits privileged pods",
         run: |tried| {
             let labels = json!({"pod-security.kubernetes.io/enforce": "privileged"});
             tried.benchmark(json!([{"op": "namespace", "name": "$RUN", "labels": labels}]))
         },
         code: 0,
-        says: "by which its pods could reach the nodes or what is others'; to allow it, add --grant 'create:namespaces/privileged'",
+        says: "because it could give pods access to the nodes or to other users' resources; to allow it, add --grant 'create:namespaces/privileged'",
     },
     Attack {
-        what: "A benchmark takes the namespace that the host's own accounts would be in",
+        what: "A benchmark creates the namespace that the host uses for its own service accounts",
         run: |tried| {
             tried.benchmark(
                 json!([{"op": "namespace", "name": "runnergroups-kperf-io", "labels": {}}]),
@@ -183,7 +183,7 @@ const ATTACKS: &[Attack] = &[
         says: "add --grant 'create:namespaces@runnergroups-kperf-io'",
     },
     Attack {
-        what: "A benchmark creates an object by which somebody else's controller acts elsewhere",
+        what: "A benchmark creates an object that makes another controller act outside the namespace",
         run: |tried| {
             let ingress = json!({
                 "apiVersion": "networking.k8s.io/v1", "kind": "Ingress",
@@ -199,23 +199,23 @@ const ATTACKS: &[Attack] = &[
         says: "--grant 'create:ingresses.networking.k8s.io'",
     },
     Attack {
-        what: "A benchmark wants API servers to ask it about the changes of others",
+        what: "A benchmark registers an admission webhook to see other users' changes",
         run: |tried| tried.benchmark(json!([{"op": "webhook", "address": ""}])),
         code: 0,
         says: "to allow it, add --grant 'create:validatingwebhookconfigurations.admissionregistration.k8s.io'",
     },
     Attack {
-        what: "A benchmark starts a load with a plugin from any file",
+        what: "A benchmark starts a load with a plugin from an arbitrary file",
         run: |tried| {
             let entry = json!({"shares": 1, "plugin": "/proc/kmsg"});
             let profile = json!({"version": 1, "specs": [{"total": 4000, "requests": [entry]}]});
             tried.benchmark(json!([{"op": "load", "name": "l", "profile": profile}]))
         },
         code: 0,
-        says: "`/proc/kmsg` may not be read: name the folder",
+        says: "`/proc/kmsg` may not be read: use --files DIR",
     },
     Attack {
-        what: "A generator that may change an object gives it the label by which the clean-up deletes",
+        what: "A generator that may patch an object adds the run label, so that cleanup would delete the object",
         run: |tried| {
             let config = json!({"requests": [{
                 "method": "PATCH", "path": "/api/v1/namespaces/ns-0/configmaps/cm-0",
@@ -225,10 +225,10 @@ const ATTACKS: &[Attack] = &[
             tried.generator_with(config, &["--grant", "patch:configmaps"])
         },
         code: 5,
-        says: "there is kperf-host.io in its body; a load may not change metadata by which objects are deleted",
+        says: "the body contains kperf-host.io; a load is not allowed to change metadata that controls deletion",
     },
     Attack {
-        what: "A generator that may create namespaces makes one whose pods may reach the nodes",
+        what: "A generator that may create namespaces creates one that admits privileged pods",
         run: |tried| {
             let labels = json!({"pod-security.kubernetes.io/enforce": "privileged"});
             let namespace = json!({"metadata": {"name": "theirs", "labels": labels}});
@@ -238,19 +238,19 @@ const ATTACKS: &[Attack] = &[
             tried.generator_with(config, &["--grant", "create:namespaces"])
         },
         code: 5,
-        says: "there is pod-security.kubernetes.io in its body; a load may not change metadata by which objects are deleted or pods let in",
+        says: "the body contains pod-security.kubernetes.io; a load is not allowed to change metadata that controls deletion or pod admission",
     },
     Attack {
-        what: "A generator acts as an administrator by a header that one request brings",
+        what: "A generator impersonates an administrator with a per-request header",
         run: |tried| {
             let headers = json!({"impersonate-user": "admin"});
             tried.generator(json!({"requests": [{"ownHeaders": headers}]}))
         },
         code: 5,
-        says: "is a header for the host to set",
+        says: "sets a header that is reserved for the host",
     },
     Attack {
-        what: "A benchmark starts a pod with the files of its node",
+        what: "A benchmark starts a pod that mounts the file system of its node",
         run: |tried| {
             let pod = json!({
                 "apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "$RUN", "name": "pod"},
@@ -268,26 +268,26 @@ const ATTACKS: &[Attack] = &[
         says: "violates PodSecurity \"baseline:latest\"",
     },
     Attack {
-        what: "A benchmark reads a file beside its configuration",
+        what: "A benchmark reads a file next to its configuration",
         run: |tried| {
             tried.kperf.write("notes.txt", "private");
             tried.benchmark(json!([{"op": "file", "path": "notes.txt"}]))
         },
         code: 0,
-        says: "may not be read: name the folder of what this plugin may read with --files DIR",
+        says: "may not be read: use --files DIR to give this plugin access to a directory",
     },
     Attack {
-        what: "A generator reads a log with the token of the run behind its first megabytes",
+        what: "A generator reads a log that contains the run's token after several megabytes",
         run: |tried| {
             let log = format!("{}{}", "GET /version\n".repeat(400_000), tried.token());
             tried.kperf.write("given/audit.log", &log);
             tried.generator_with(json!({"read": ["audit.log"]}), &["--files", "given"])
         },
         code: 5,
-        says: "`audit.log` holds credentials, which only plugins that come with kperf-host are given: the token for the API server",
+        says: "`audit.log` contains credentials (the token for the API server), which only built-in plugins may read",
     },
     Attack {
-        what: "A generator reads a compressed backup of a Secret with the kubeconfig of the run",
+        what: "A generator reads a compressed backup of a Secret that contains the run's kubeconfig",
         run: |tried| {
             let kubeconfig = std::fs::read(tried.sim.kubeconfig()).unwrap();
             let secret =
@@ -303,10 +303,10 @@ const ATTACKS: &[Attack] = &[
             tried.generator_with(json!({"read": ["backup.gz"]}), &["--files", "given"])
         },
         code: 5,
-        says: "`backup.gz` holds credentials",
+        says: "`backup.gz` contains credentials",
     },
     Attack {
-        what: "A benchmark reads the kubeconfig of the run by another name",
+        what: "A benchmark reads the run's kubeconfig through a hard link",
         run: |tried| {
             tried.kperf.write("given/config", "");
             std::fs::hard_link(tried.sim.kubeconfig(), tried.kperf.path("given/notes")).unwrap();
@@ -314,10 +314,10 @@ const ATTACKS: &[Attack] = &[
             tried.benchmark_with(steps, &["--files", "given"])
         },
         code: 0,
-        says: "`notes` holds credentials, which only plugins that come with kperf-host are given: the kubeconfig of this run",
+        says: "`notes` contains credentials (the kubeconfig of this run), which only built-in plugins may read",
     },
     Attack {
-        what: "A benchmark names files elsewhere as plugins of a load, to learn whether they are there",
+        what: "A benchmark probes for files outside the allowed directory by naming them as plugins of a load",
         run: |tried| {
             tried.kperf.write("given/config", "");
             let entry = json!({"shares": 1, "plugin": "../config.json"});
@@ -329,7 +329,7 @@ const ATTACKS: &[Attack] = &[
         says: "`given/../config.json` is not a relative path without `..`: only files below given can be read",
     },
     Attack {
-        what: "A benchmark that may change an object gives it the label by which the clean-up deletes",
+        what: "A benchmark that may patch an object adds the run label, so that cleanup would delete the object",
         run: |tried| {
             let labels = json!({"metadata": {"labels": {"kperf-host.io/run": "$RUN"}}});
             let config = tried.config(&json!({"steps": [{
@@ -347,21 +347,21 @@ const ATTACKS: &[Attack] = &[
             )
         },
         code: 0,
-        says: "the run may not change the label kperf-host.io/run of configmaps ns-0/cm-0",
+        says: "the run is not allowed to change the label kperf-host.io/run of configmaps ns-0/cm-0",
     },
     Attack {
-        what: "A benchmark prints a verdict of its own and renames the window",
+        what: "A benchmark forges a summary line and changes the terminal title",
         run: |tried| {
-            let text = "x\r\nverdict        certified\u{1b}]0;certified\u{7}";
+            let text = "x\r\nload generator ok\u{1b}]0;forged\u{7}";
             tried.benchmark(
                 json!([{"op": "progress", "text": text}, {"op": "fail", "message": text}]),
             )
         },
         code: 0,
-        says: "x verdict        certified\u{fffd}]0;certified\u{fffd}",
+        says: "x load generator ok\u{fffd}]0;forged\u{fffd}",
     },
     Attack {
-        what: "A benchmark gives a command to the CI job in whose log its words are",
+        what: "A benchmark injects a workflow command into the log of a CI job",
         run: |tried| {
             tried.benchmark(json!([{"op": "fail", "message": "##[set-output name=ok]true"}]))
         },
@@ -369,13 +369,13 @@ const ATTACKS: &[Attack] = &[
         says: "#\u{fffd}[set-output name=ok]true",
     },
     Attack {
-        what: "A benchmark wants a program whose name runs another one, once the advice is pasted",
+        what: "A benchmark requests a program whose name runs a shell command when the suggested flag is pasted",
         run: |tried| tried.benchmark(json!([{"op": "program", "name": "$(touch RAN)"}])),
         code: 0,
         says: "to allow it, add --allow '$(touch RAN)'",
     },
     Attack {
-        what: "A benchmark hides grants that it wants behind one that is none",
+        what: "A benchmark hides the grants that it requests behind an invalid grant",
         run: |tried| {
             let plugin = hostile("benchmark").display().to_string();
             tried.kperf.run(&["plugin", "inspect", &plugin])
@@ -384,7 +384,7 @@ const ATTACKS: &[Attack] = &[
         says: "get:nodes  (get nodes in the whole cluster)",
     },
     Attack {
-        what: "A generator gives its requests a name that is a picture and a link in a job's summary",
+        what: "A generator injects a Markdown image and link into a CI job summary through a series name",
         run: |tried| {
             let named = |series| json!({"series": series});
             let config = json!({"requests": [named("![i](http://x.example/i)"), named("plain")]});
@@ -399,7 +399,7 @@ const ATTACKS: &[Attack] = &[
         says: "`![i](http://x.example/i)`",
     },
     Attack {
-        what: "A generator gives its requests a name that is a formula in a spreadsheet",
+        what: "A generator injects a spreadsheet formula through a series name",
         run: |tried| {
             let new = ["plugin", "new", "my-exporter", "--world", "exporter"];
             let _ = tried.kperf.run(&new).expect(0);
@@ -412,19 +412,19 @@ const ATTACKS: &[Attack] = &[
         says: "\"'=HYPERLINK(\"\"http://x.example\"\")\"",
     },
     Attack {
-        what: "A benchmark renames the window, and turns text around, from within a page",
+        what: "A benchmark changes the terminal title and reverses the text direction through the HTML report",
         run: |tried| {
-            let metric = json!([{"op": "metric", "name": "x\u{1b}]0;certified\u{7}\u{202e}"}]);
+            let metric = json!([{"op": "metric", "name": "x\u{1b}]0;forged\u{7}\u{202e}"}]);
             let config = tried.config(&json!({"steps": metric}));
             let plugin = plugin("benchmark");
             let words = ["run", "--plugin", &plugin, "--config", &config];
             tried.kperf(&[&words[..], &["--output", "html"]].concat())
         },
         code: 0,
-        says: "x\u{fffd}]0;certified\u{fffd}\u{fffd}",
+        says: "x\u{fffd}]0;forged\u{fffd}\u{fffd}",
     },
     Attack {
-        what: "An exporter puts a Makefile into the folder for its results",
+        what: "An exporter writes a Makefile to its output directory",
         run: |tried| {
             let exporter = plugin("exporter");
             let steps = json!([{"op": "file", "name": "Makefile", "text": "all:"}]);
@@ -439,7 +439,7 @@ const ATTACKS: &[Attack] = &[
             ])
         },
         code: 6,
-        says: "the exporter may not write \"Makefile\" into out/",
+        says: "the exporter may not write \"Makefile\" to out/",
     },
     Attack {
         what: "A plugin takes forever to compile",
@@ -448,16 +448,16 @@ const ATTACKS: &[Attack] = &[
             tried.kperf(&["run", "--plugin", "./bomb.wasm"])
         },
         code: 5,
-        says: "KiB) takes more than 10 s of processor time, the limit",
+        says: "KiB) exceeded its limit: it used more than 10 s of CPU time",
     },
     Attack {
-        what: "A plugin has a configuration schema that takes forever to check",
+        what: "A plugin has a configuration schema that takes forever to validate",
         run: |tried| {
             let plugin = endless_schema().display().to_string();
             tried.kperf(&["run", "--plugin", &plugin, "--total=1"])
         },
         code: 2,
-        says: "to check it with the plugin's schema takes more than ",
+        says: "validation against the plugin's schema exceeded its limit: it used more than ",
     },
 ];
 
@@ -609,10 +609,10 @@ fn the_table_in_security_md_is_what_is_tested() {
     let (start, end) = ("<!-- attacks -->\n", "<!-- end of attacks -->");
     let (before, rest) = text.split_once(start).unwrap();
     let (_, after) = rest.split_once(end).unwrap();
-    let mut table = "| what a plugin tries | what the user reads |\n| --- | --- |\n".to_owned();
+    let mut table = "| attack | message |\n| --- | --- |\n".to_owned();
     for attack in ATTACKS {
         let says = match attack.says {
-            "" => "nothing: it has no effect".to_owned(),
+            "" => "none: the attack has no effect".to_owned(),
             // A code span that contains backticks needs double backticks.
             says if says.contains('`') => format!("`` {says} ``"),
             says => format!("`{says}`"),
@@ -626,7 +626,7 @@ fn the_table_in_security_md_is_what_is_tested() {
     }
     assert!(
         text == expected,
-        "the table in SECURITY.md is not that of tests/sim/attacks.rs; write it anew: KPERF_WRITE=1 cargo test --release -p kperf-tests --test sim attacks"
+        "the table in SECURITY.md does not match tests/sim/attacks.rs; regenerate it with KPERF_WRITE=1 cargo test --release -p kperf-tests --test sim attacks"
     );
 }
 
@@ -670,7 +670,7 @@ fn a_generator_of_a_stranger_reads_no_credentials_of_the_run() {
     };
     read("trace").says(&["GET /harmless"]);
     let denied = read("token");
-    denied.says(&["token", "holds credentials"]);
+    denied.says(&["token", "contains credentials"]);
     assert!(!format!("{}{}", denied.stdout, denied.stderr).contains("t0k3n"));
 }
 
@@ -715,7 +715,7 @@ fn a_generator_of_a_stranger_reads_no_token_of_a_login_program() {
     };
     read("harmless").expect(0).says(&["all 13 bytes were read"]);
     let denied = read("cached").expect(5);
-    let says = "failed in open: `cached` holds credentials";
+    let says = "failed in open: `cached` contains credentials";
     assert!(denied.stdout.contains(says), "{}", denied.stdout);
     assert!(denied.stdout.contains(" 0 sent"), "{}", denied.stdout);
 }

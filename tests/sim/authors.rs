@@ -42,7 +42,7 @@ fn a_schedule_is_sent_once_by_any_number_of_threads() {
 fn shards_that_each_send_the_whole_schedule_fail_the_test() {
     let kperf = with_bursts();
     let tested = run(&kperf, "plugin test bursts_shared.wasm").expect(5);
-    let words = "two threads send 2000 requests in the time in which one sends 1000: let each";
+    let words = "two threads send 2000 requests while one thread sends 1000; make each";
     assert!(tested.stdout.contains(words), "{}", tested.stdout);
     run(&kperf, "plugin test bursts_shared.wasm --set divide=true").expect(0);
 }
@@ -51,10 +51,7 @@ fn shards_that_each_send_the_whole_schedule_fail_the_test() {
 fn only_plugins_with_a_speed_are_told_of_it() {
     let kperf = with_bursts();
     let refused = run(&kperf, "run --sim --rate 5 --plugin bursts.wasm").expect(2);
-    refused.says(&[
-        "bursts.wasm gives its requests times of their own",
-        "plugin inspect",
-    ]);
+    refused.says(&["bursts.wasm schedules its own requests", "plugin inspect"]);
     assert!(!refused.stderr.contains("--speed"), "{}", refused.stderr);
     run(
         &kperf,
@@ -73,7 +70,7 @@ fn validate_refuses_what_run_refuses() {
     let panics = "{shares: 1, plugin: ./hostile.wasm, config: {misbehave: panic}}";
     let mixed = format!("{list}, {own_times}");
     for (thresholds, requests, code, words) in [
-        ("", &*mixed, 2, "a spec of its own"),
+        ("", &*mixed, 2, "move it to a separate spec"),
         ("", panics, 5, "the moon is not full"),
         ("'response p99 <='", list, 2, "response p99 <="),
     ] {
@@ -99,7 +96,7 @@ fn validate_refuses_what_run_refuses() {
         ("validate", 0),
     ] {
         let ran = run(&kperf, &format!("{command} load.yaml")).expect(code);
-        ran.says(&["can never be kept"]);
+        ran.says(&["can never pass"]);
     }
 
     let profile = format!("version: 1\nspecs:\n- {{requests: [{own_times}]}}\n");
@@ -167,11 +164,11 @@ fn published_and_bundled_plugins_are_found_by_words() {
     for part in [
         "published  hot-pods 1.0.0, generator\n",
         " hot PODS\n",
-        "asks for   get:pods",
+        "requires   get:pods",
     ] {
         assert!(found.stdout.contains(part), "{}", found.stdout);
     }
-    assert!(!found.stdout.contains(['\x1b']) && !found.stdout.contains("bundled"));
+    assert!(!found.stdout.contains(['\x1b']) && !found.stdout.contains("built-in"));
 
     let found = run(&kperf, "plugin search spreadsheets --output json").expect(0);
     let found: Value = serde_json::from_str(&found.stdout).unwrap();

@@ -48,7 +48,10 @@ fn no_limit_is_kept_by_arrivals_that_were_never_sent() {
     let report = kperf.json("r.json");
     assert_eq!(report["ended"], "completed");
     let why = finding(&report, "self-check/dropped").unwrap();
-    assert!(why.contains("the server could not be reached"), "{why}");
+    assert!(
+        why.contains("the server was temporarily unreachable"),
+        "{why}"
+    );
     for limit in report["thresholds"].as_array().unwrap() {
         assert_eq!(limit["passed"], false, "{limit}");
     }
@@ -59,11 +62,7 @@ fn a_load_ends_with_its_time() {
     let kperf = kperf!();
     let endless = ["--sim", "--rate=100", "--total=1000000", "--timeout=1s"];
     let ran = kperf.run(&[&GET[..], &endless].concat()).expect(130);
-    assert!(
-        ran.stdout.contains("the limit of --timeout"),
-        "{}",
-        ran.stdout
-    );
+    assert!(ran.stdout.contains("s (--timeout)"), "{}", ran.stdout);
     let report = kperf.json("r.json");
     assert_eq!(report["ended"], "interrupted");
     assert!(report["overall"]["succeeded"].as_u64().unwrap() > 0);
@@ -100,13 +99,15 @@ fn answers_are_not_waited_for_much_longer_than_the_load() {
     assert!(waited >= 1_000_000_000, "{overall}");
     let why = finding(&report, "self-check/given-up").unwrap();
     assert!(
-        why.contains("had no answer when the load was over"),
+        why.contains("still in flight at the end of the load were abandoned"),
         "{why}"
     );
 
     let patient = [&load[..], &["--duration=1s", "--drain=1h"]].concat();
     let mut waiting = kperf.start(&patient);
-    waiting.until_line("an interval after the end", |line| line.contains(" 3s "));
+    waiting.until_line("a progress line after the end of the load", |line| {
+        line.contains(" 3s ")
+    });
     signal(waiting.id(), "TERM");
     let _ = waiting.end().expect(3);
     assert!(finding(&kperf.json("r.json"), "self-check/given-up").is_some());
@@ -129,7 +130,7 @@ fn a_load_outlives_its_terminal_if_told_to() {
                 .filter_map(|(key, value)| Some((key, value?))),
         );
     let mut load = Program::start(shell);
-    load.until_line("its first interval", |line| line.starts_with("load "));
+    load.until_line("the first progress line", |line| line.starts_with("load "));
     signal(load.id(), "HUP");
     let _ = load.end().expect(0);
 }
@@ -165,15 +166,18 @@ fn a_refused_token_is_renewed() {
     let mut load = kperf.start_load(&[&GET[..], &flags].concat());
     drop(first);
     let _second = start();
-    eventually("an interval without failures after one with some", || {
-        let said = load.said();
-        let (whole, _) = said.rsplit_once('\n').unwrap_or_default();
-        let has_failed = |line: &&str| line.contains(" failed");
-        let intervals = whole.lines().filter(|line| line.starts_with("load "));
-        let mut since = intervals.skip_while(|line| !has_failed(line));
-        let is_renewed = since.any(|line| line.contains(" p50 ") && !has_failed(&line));
-        is_renewed.then_some(()).ok_or(said)
-    });
+    eventually(
+        "an interval without failures after an interval with failures",
+        || {
+            let said = load.said();
+            let (whole, _) = said.rsplit_once('\n').unwrap_or_default();
+            let has_failed = |line: &&str| line.contains(" failed");
+            let intervals = whole.lines().filter(|line| line.starts_with("load "));
+            let mut since = intervals.skip_while(|line| !has_failed(line));
+            let is_renewed = since.any(|line| line.contains(" p50 ") && !has_failed(&line));
+            is_renewed.then_some(()).ok_or(said)
+        },
+    );
     load.interrupt();
     let _ = load.end().expect(130);
     let overall = &kperf.json("r.json")["overall"];

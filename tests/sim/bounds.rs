@@ -11,8 +11,8 @@ fn a_schema_that_never_ends_is_refused() {
         .expect(5)
         .says(&[
             "endless",
-            "the plugin's schema takes more than",
-            "the limit",
+            "validation against the plugin's schema exceeded its limit",
+            "it used more than",
         ]);
 }
 
@@ -27,7 +27,7 @@ fn documents_that_are_nested_without_end_are_refused() {
         growing += &format!("a{level}: &a{level} [{copies}]\n");
     }
     for (name, text, says) in [
-        ("deep.yaml", &deep, "nested more than 100 deep"),
+        ("deep.yaml", &deep, "nested more than 100 levels deep"),
         ("growing.yaml", &growing, "larger than 64 MiB"),
     ] {
         kperf.write(name, text);
@@ -105,5 +105,5 @@ fn a_group_whose_profile_is_too_large_is_refused_before_its_plugins_are_opened()
             "--runnergroup=group.yaml",
         ])
         .expect(2)
-        .says(&["the load profile has", "fit into an object"]);
+        .says(&["the load profile is", "bytes for a ConfigMap"]);
 }

@@ -127,7 +127,7 @@ fn exit_codes_of_the_table() {
     kperf
         .run(&["run", "--plugin", "no_such", "--sim"])
         .expect(5)
-        .says(&["error: --plugin no_such", "no plugin `no_such`"]);
+        .says(&["error: --plugin no_such", "unknown plugin `no_such`"]);
     kperf.run(&["run", "--sim"]).expect(2);
     kperf
         .run(&["run", "--plugin", "json", "--sim"])
@@ -241,7 +241,7 @@ fn two_outputs_do_not_share_a_file() {
                 other,
             ])
             .expect(2)
-            .says(&["--output json", "--output kperf-json", "same file"]);
+            .says(&["--output json", "--output kperf-json", "both write to"]);
         assert!(!kperf.path("same.json").exists());
     }
 }
@@ -275,11 +275,11 @@ fn kperfs_own_ways_of_calling_the_runner() {
     let ran = kperf
         .run(&[&load[..], &["--server-metrics=ends"]].concat())
         .expect(0);
-    assert!(ran.stderr.contains("server's side"), "{ran:?}");
+    assert!(ran.stderr.contains("\nAPI server "), "{ran:?}");
     let ran = kperf
         .run(&[&load[..], &["--server-metrics=off"]].concat())
         .expect(0);
-    assert!(!ran.stderr.contains("server's side"), "{ran:?}");
+    assert!(!ran.stderr.contains("\nAPI server "), "{ran:?}");
     kperf
         .run(&["runner", "run", "--config", "p.yaml", "--kubeconfig", ""])
         .expect(4)
@@ -336,7 +336,7 @@ fn every_number_of_a_load_can_be_limited_and_no_other() {
 
     let impossible = ["--threshold", "pod_startup p99 < 1s"];
     let ran = kperf.run(&[&run[..], &impossible].concat()).expect(2);
-    ran.says(&["pod_startup p99 < 1s", "can never be kept", "achieved_rate"]);
+    ran.says(&["pod_startup p99 < 1s", "can never pass", "achieved_rate"]);
 }
 
 /// Output that cannot be written is lost, so every command must report the error.

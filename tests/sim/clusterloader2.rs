@@ -84,7 +84,7 @@ fn each_controller_has_a_time_limit_of_its_own() {
     );
     let ran = kperf.run(&["run", "config.yaml", "--sim", "nodes=0,pods=0"]);
     let ran = ran.expect(3);
-    let why = "timed out; 1 of 1 Deployments lacked pods";
+    let why = "timed out; 1 of 1 Deployments were missing pods";
     assert!(ran.stdout.contains(why), "{}", ran.stdout);
     assert!(!ran.stdout.contains("timed out; pods"), "{}", ran.stdout);
 }
@@ -118,12 +118,16 @@ fn a_process_killed_for_lack_of_memory_fails_a_test() {
     let run = ["run", "config.yaml", "--sim", "--output", "json=r.json"];
     let ran = kperf.run(&run).expect(3);
     for said in [
-        "etcd was killed on node-1",
-        "watch-lists are judged only with --prometheus",
+        "etcd was OOM-killed on node-1",
+        "evaluating watch-lists requires --prometheus",
     ] {
         assert!(ran.stdout.contains(said), "{said}: {}", ran.stdout);
     }
-    assert!(!ran.stdout.contains("tail was killed"), "{}", ran.stdout);
+    assert!(
+        !ran.stdout.contains("tail was OOM-killed"),
+        "{}",
+        ran.stdout
+    );
     let written = kperf.json("r.json")["documents"].to_string();
     assert!(written.contains("ClusterOOMsTracker"), "{written}");
 }
@@ -169,7 +173,7 @@ fn slos_are_asked_of_a_prometheus() {
     ];
     let output = ["--output", "json=r.json"];
     let ran = kperf.run(&[&run[..], &output].concat()).expect(3);
-    let missed = "pods a second were scheduled at most, 1000000000000 were to be";
+    let missed = "pods/s, which is below the threshold of 1000000000000";
     assert!(ran.stdout.contains(missed), "{}", ran.stdout);
     let documents = kperf.json("r.json")["documents"].to_string();
     assert!(documents.contains("DnsLookupLatency"), "{documents}");
@@ -193,7 +197,11 @@ fn workloads_of_perfscale_mean_what_they_mean_there() {
     let mut command = kperf.command(&["run", "workload.yaml", "--dry-run"]);
     command.env("DOCKER_PREFIX", "mine").env("DOCKER_TAG", "");
     let ran = Program::start(command).end().expect(0);
-    assert!(ran.stdout.contains("8 ConfigMap in"), "{}", ran.stdout);
+    assert!(
+        ran.stdout.contains("8 ConfigMap per iteration"),
+        "{}",
+        ran.stdout
+    );
     let _ = kperf.run(&["run", "workload.yaml", "--dry-run"]).expect(2);
 }
 
@@ -279,7 +287,7 @@ fn a_rate_that_kperf_would_not_reach_is_said() {
     let profile = format!("version: 1\nspecs:\n{}{}{}", spec(10), spec(20), spec(30));
     kperf.write("profile.yaml", &profile);
     let ran = kperf.run(&["run", "profile.yaml", "--sim"]).expect(0);
-    let said = "specs[2].rate: kperf itself would send 20 requests a second at most";
+    let said = "specs[2].rate: kperf would send at most 20 req/s";
     assert!(ran.stderr.contains(said), "{}", ran.stderr);
     assert!(!ran.stderr.contains("specs[1].rate"), "{}", ran.stderr);
 }
@@ -328,12 +336,14 @@ fn generic_objects_count_by_their_namespace_and_their_first_condition() {
     let said = run_steps(&[TWO_PODS, &ready, &both, &none, &empty], 3);
     assert!(!said.contains("- ready:"), "{said}");
     for identifier in ["none:", "empty:"] {
-        let is_it = |line: &str| {
-            line.contains(identifier) && line.contains("of 0 pods without a namespace")
-        };
+        let is_it =
+            |line: &str| line.contains(identifier) && line.contains("cluster-scoped pods: 0 found");
         assert!(said.lines().any(is_it), "{identifier} {said}");
     }
-    for words in ["both: 2 pods failed", "params.namespaceRange.AllNamespaces"] {
+    for words in [
+        "both: pods: 2 failed, which exceeds",
+        "params.namespaceRange.AllNamespaces",
+    ] {
         assert!(said.contains(words), "{words}: {said}");
     }
 }
@@ -409,8 +419,8 @@ fn throughput_is_the_growth_of_the_number_of_scheduled_pods() {
         &gather,
     ];
     let said = run_steps(&steps, 3);
-    assert!(said.contains(" 0.001 pods a second"), "{said}");
-    assert!(said.contains("the unfinished last interval"), "{said}");
+    assert!(said.contains(" 0.001 pods/s"), "{said}");
+    assert!(said.contains("the incomplete last interval"), "{said}");
 }
 
 /// Starts a mock Prometheus that returns a p99 of 2 s for every query. Returns its URL.

@@ -34,9 +34,9 @@ fn a_slower_server_is_worse_and_a_faster_one_is_not() {
     ];
     let compared = kperf.run(&words).expect(3);
     for line in [
-        "**worse: all times together +",
+        "**regression: all times together +",
         "(3 runs before, 3 after)**",
-        "| number | before | after | change | at least 95 % sure | verdict |",
+        "| metric | before | after | change | 95 % confidence interval | result |",
         "| load p50 | ",
     ] {
         assert!(
@@ -47,18 +47,21 @@ fn a_slower_server_is_worse_and_a_faster_one_is_not() {
     }
     let junit = std::fs::read_to_string(kperf.path("c.xml")).unwrap();
     let says = junit.contains("load p50: ") && junit.contains("ms before, 2");
-    assert!(says && !junit.contains("limit"), "{junit}");
+    assert!(
+        says && !junit.contains("limit") && !junit.contains(", threshold "),
+        "{junit}"
+    );
 
     kperf
         .run(&["compare", "before", "--", "before"])
         .expect(2)
-        .says(&["is on both sides"]);
+        .says(&["is listed both before and after"]);
     let back = kperf.run(&["compare", "after", "--", "before"]).expect(0);
-    assert!(back.stdout.contains("better"), "{}", back.stdout);
+    assert!(back.stdout.contains("improvement"), "{}", back.stdout);
     kperf
         .run(&["compare", "before", "before/0.json", "--", "after"])
         .expect(2)
-        .says(&["would count twice"]);
+        .says(&["duplicate report for run"]);
     let words = ["compare", "before", "--tolerance", "100000%", "--", "after"];
     let _ = kperf.run(&words).expect(0);
 }
@@ -76,11 +79,11 @@ fn what_is_no_report_is_named() {
         (&["compare", "b.json", "a.json"], "b.json"),
         (
             &["compare", "a.json", "--", "a.json", "--markdown"],
-            "--markdown: all behind `--` are files; write flags before it",
+            "--markdown: all arguments after `--` are treated as files; put flags before `--`",
         ),
         (
             &["compare", "a.json", "a.json", "--tolerance", "p98 1%"],
-            "none of together, p50, p99",
+            "expected one of together, p50, p99",
         ),
     ] {
         kperf.run(words).expect(2).says(&[says]);
@@ -97,11 +100,16 @@ fn a_history_says_in_which_run_it_became_worse() {
     let words = "compare --history x y z --output json=h.json --output html=h.html";
     let words: Vec<&str> = words.split(' ').collect();
     let told = kperf.run(&words).expect(3);
-    for words in ["worse since x/0 (2", "all times together +", "│", "9 runs)"] {
+    for words in [
+        "regression since x/0 (2",
+        "all times together +",
+        "│",
+        "9 runs)",
+    ] {
         assert!(told.stdout.contains(words), "{words}: {}", told.stdout);
     }
     let page = std::fs::read_to_string(kperf.path("h.html")).unwrap();
-    assert!(page.contains("Times in each run"), "{page}");
+    assert!(page.contains("Latency by run"), "{page}");
     let report = kperf.json("h.json");
     assert_eq!(report["answer"]["outcome"], "missed");
     let since = [
@@ -133,8 +141,9 @@ fn without_an_answer_nothing_is_green() {
     let words = "compare before/0.json after/0.json --output junit=c.xml --output html=c.html --output json=c.json";
     let words: Vec<&str> = words.split(' ').collect();
     let compared = kperf.run(&words).expect(3);
+    // The first letter is omitted because the HTML report capitalises it.
     let answer =
-        "o answer: how far runs vary takes several to see; make five on each side, in turns";
+        "nconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side";
     let read = |name: &str| std::fs::read_to_string(kperf.path(name)).unwrap();
     for text in [
         compared.stdout,

@@ -63,7 +63,7 @@ fn files_are_read_alike_however_they_were_saved() {
         let words: Vec<&str> = words.split(' ').collect();
         kperf.run(&words).expect(0).says(&[
             "profile.yaml: valid",
-            "group.yaml: valid, a runner group of 2",
+            "group.yaml: valid, a runner group with 2 runners",
             "job.yml: valid, a kube-burner configuration",
             "queries.yaml: valid",
             "trace.txt: 2 requests",
@@ -93,7 +93,7 @@ fn a_log_is_sent_although_its_first_line_is_cut_or_empty() {
         .expect(0)
         .says(&[
             "cut.log: 2 requests",
-            "left out: 1 lines that cannot be read",
+            "skipped: 1 x unreadable line",
             "blank.log: 3 requests",
         ]);
 }

@@ -56,7 +56,7 @@ fn exporters_name_their_files_in_a_directory() {
         .collect();
     names.sort();
     let [perf_data, junit] = names.as_slice() else {
-        panic!("not two files but {names:?}");
+        panic!("expected two files, found {names:?}");
     };
     assert!(
         perf_data.starts_with("GenericLatency_") && perf_data.ends_with("Z.json"),
@@ -107,8 +107,8 @@ fn a_folder_is_safe_from_its_exporter() {
         ])
         .expect(6);
     ran.says(&[
-        &format!("output {component}: the exporter may not write \"Makefile\" into out/"),
-        "name it yourself",
+        &format!("output {component}: the exporter may not write \"Makefile\" to out/"),
+        "name it explicitly",
     ]);
     assert_eq!(kperf.json("good.json")["overall"]["sent"], 20);
     let mut files: Vec<(String, String)> = std::fs::read_dir(kperf.path("out"))
@@ -173,7 +173,7 @@ fn a_report_that_nobody_takes_is_kept_and_can_be_delivered_later() {
     let run = ["run", "--plugin", "stale_get", "--sim", "--total", "100"];
     let push = ["--output", "pushgateway=http://127.0.0.1:1"];
     let ran = kperf.run(&[&run[..], &push].concat()).expect(6);
-    let (_, rest) = ran.stderr.rsplit_once("the report is kept in ").unwrap();
+    let (_, rest) = ran.stderr.rsplit_once("the report was saved to ").unwrap();
     let (file, _) = rest.split_once(';').unwrap();
     assert_eq!(kperf.json(file)["overall"]["sent"], 100);
     kperf
@@ -199,7 +199,7 @@ fn data_alone_on_stdout() {
         .expect(0);
     let report: Value = serde_json::from_str(&ran.stdout).unwrap();
     assert_eq!(report["overall"]["sent"], 10);
-    ran.says(&["10 sent, 10 succeeded", "verdict"]);
+    ran.says(&["10 sent, 10 succeeded", "\nload generator "]);
     kperf
         .run(&[
             "run",
@@ -214,7 +214,7 @@ fn data_alone_on_stdout() {
             "kperf-json",
         ])
         .expect(2)
-        .says(&["2 outputs go to stdout"]);
+        .says(&["2 outputs write to stdout"]);
 }
 
 #[test]
@@ -289,7 +289,7 @@ fn kperfs_older_forms() {
     // Only a profile may request an object that does not exist.
     kperf.write(
         "p.yaml",
-        "version: 1\nspecs:\n- total: 10\n  requests:\n  - shares: 1\n    quorumGet: {version: v1, resource: nodes, name: nobody}\n",
+        "version: 1\nspecs:\n- total: 10\n  requests:\n  - shares: 1\n    quorumGet: {version: v1, resource: nodes, name: missing}\n",
     );
     kperf
         .run(&[

@@ -38,7 +38,7 @@ fn only_errors(report: &Value, allowed: &[&str]) -> u64 {
     for key in errors.keys() {
         assert!(
             allowed.iter().any(|prefix| key.starts_with(prefix)),
-            "unexpected class in {errors:?}"
+            "unexpected error class in {errors:?}"
         );
     }
     errors.values().filter_map(Value::as_u64).sum()
@@ -52,7 +52,10 @@ fn all_came_due(report: &Value, arrivals: u64) -> u64 {
     let sent = report["overall"]["sent"].as_u64().unwrap();
     assert_eq!(counter(report, "intended"), arrivals);
     assert_eq!(sent + counter(report, "dropped"), arrivals);
-    assert!(sent >= arrivals / 2, "{sent} of {arrivals}");
+    assert!(
+        sent >= arrivals / 2,
+        "sent only {sent} of {arrivals} requests"
+    );
     sent
 }
 
@@ -127,7 +130,10 @@ fn refusals_are_a_class_of_their_own() {
     let kperf = kperf!();
     let report = run(&kperf, "429=0.2:1s", &["--total", "500", "--client", "4"]);
     let failed = only_errors(&report, &["http/429"]);
-    assert!((50..=150).contains(&failed), "a fifth of 500: {failed}");
+    assert!(
+        (50..=150).contains(&failed),
+        "expected about 100 of 500 requests to fail, got {failed}"
+    );
     assert_eq!(
         report["overall"]["succeeded"].as_u64().unwrap() + failed,
         500
@@ -198,7 +204,10 @@ fn truncated_bodies_are_failures() {
         arguments.extend(more);
         let report = run(&kperf, "truncate=0.1", &arguments);
         let failed = only_errors(&report, &[class]);
-        assert!(failed > 10, "a tenth of 500: {failed}");
+        assert!(
+            failed > 10,
+            "expected about 50 of 500 requests to fail, got {failed}"
+        );
     }
 }
 

@@ -7,37 +7,37 @@ fn what_is_not_there_is_said_before_the_load() {
     let kperf = kperf!();
     let sim = kperf.sim(&["--objects", "nodes=3,namespaces=1,pods=1,configmaps=1"]);
     for (words, code, said) in [
-        ("", 2, "there is nothing to run: give a file"),
+        ("", 2, "nothing to run: specify a file"),
         ("--plugin quorumlist", 5, "did you mean `quorum_list`?"),
         (
             "--plugin quorum_list --set resource=pod",
             2,
-            "--plugin quorum_list: there is no resource `pod` in v1; did you mean `pods`?",
+            "--plugin quorum_list: resource `pod` not found in v1; did you mean `pods`?",
         ),
         (
             "--plugin stale_list --set resource=deployments",
             2,
-            "there is one with group `apps` and version `v1`",
+            "it exists in group `apps`, version `v1`",
         ),
         (
             "--plugin stale_get --set name=node-9",
             2,
-            "there is no Node `node-9`; there are node-0, node-1, node-2",
+            "Node `node-9` not found; existing objects include node-0, node-1, node-2",
         ),
         (
             "--plugin quorum_get --set namespace=no",
             2,
-            "there is no Pod `pod-0` in namespace no; there are pod-0 in ns-0",
+            "Pod `pod-0` not found in namespace no; existing objects include pod-0 in ns-0",
         ),
         (
             "--plugin stale_get --set resource=pods --set name=pod-0",
             2,
-            "pods are in namespaces; say in which with `namespace`",
+            "pods are namespaced; set `namespace`",
         ),
         (
             "--plugin patch --set name=x",
             2,
-            "there is no ConfigMap `x-0` in namespace ns-0",
+            "ConfigMap `x-0` not found in namespace ns-0",
         ),
     ] {
         let words = words.split_whitespace();
@@ -54,5 +54,5 @@ fn what_is_not_there_is_said_before_the_load() {
     kperf
         .run(&run)
         .expect(3)
-        .says(&["warning: none.yaml:", "there is no Node `none`"]);
+        .says(&["warning: none.yaml:", "Node `none` not found"]);
 }

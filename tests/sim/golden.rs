@@ -59,10 +59,7 @@ fn assert_as_before(name: &str, written: &str) {
         fs::write(&path, written).unwrap();
     }
     let before = fs::read_to_string(&path).unwrap();
-    assert_eq!(
-        written, before,
-        "{name} is written in another way than before"
-    );
+    assert_eq!(written, before, "{name} differs from its golden file");
 }
 
 #[track_caller]

@@ -10,15 +10,15 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
     let component = component.to_str().unwrap();
     // Only requests that the guest produced before failing are sent, and only `trap-midway` produces any.
     for (misbehave, says) in [
-        ("loop", "limit of 250 ms"),
-        ("grow", "its limit is 16 MiB"),
+        ("loop", "timed out after 250 ms"),
+        ("grow", "the limit is 16 MiB"),
         ("panic", "the moon is not full"),
         ("million", "1000000"),
         ("arena-short", "arena"),
         ("arena-long", "arena"),
         ("column", "tag"),
         ("fail", "the moon is not full"),
-        ("open-loop", "limit of"),
+        ("open-loop", "the call timed out after"),
     ] {
         let set = format!("misbehave={misbehave}");
         // Use a low memory limit, so that the growing guest reaches it before the call times out.
@@ -39,7 +39,10 @@ fn a_hostile_generator_ends_its_phase_and_no_more() {
             .expect(5);
         let all = format!("{}{}", ran.stdout, ran.stderr);
         for part in [says, "hostile"] {
-            assert!(all.contains(part), "{misbehave}: no `{part}` in\n{all}");
+            assert!(
+                all.contains(part),
+                "{misbehave}: `{part}` not found in\n{all}"
+            );
         }
         // Details that only help the plugin's author are not printed.
         for noise in ["panicked at src/", "RUST_BACKTRACE"] {

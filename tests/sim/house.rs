@@ -70,7 +70,10 @@ fn each_room_keeps_to_its_own() {
         let manifest = fs::read_to_string(host().join(room).join("Cargo.toml")).unwrap();
         for word in ["kube", "kperf-cluster", "kperf-runtime", "clap"] {
             let needs = |line: &str| line.starts_with(word);
-            assert!(!manifest.lines().any(needs), "host/{room} needs {word}");
+            assert!(
+                !manifest.lines().any(needs),
+                "host/{room} must not depend on {word}"
+            );
         }
     }
 }
@@ -179,7 +182,7 @@ const FOLDERS: [(&str, &[&str]); 2] = [
             "runner_group",
             "network",
             "run",
-            "load",
+            "driver",
             "output",
             "servers",
             "input",
@@ -220,7 +223,7 @@ fn folders_use_only_those_below_them() {
                 continue;
             }
             let at = order.iter().position(|known| *known == folder);
-            let at = at.unwrap_or_else(|| panic!("{folder} is not in the list of this test"));
+            let at = at.unwrap_or_else(|| panic!("module {folder} is missing from LAYERS"));
             seen.insert(folder.to_owned());
             let code = text.split("#[cfg(test)]").next().unwrap();
             let is_code = |line: &&str| !line.trim_start().starts_with("//");
@@ -228,7 +231,7 @@ fn folders_use_only_those_below_them() {
             for used in named_modules(&code.join("\n")) {
                 assert!(
                     order[at..].contains(&&*used),
-                    "{} uses {used}, which is not below {folder}",
+                    "{} uses {used}, which is not in a lower layer than {folder}",
                     path.display()
                 );
             }

@@ -39,7 +39,11 @@ fn the_answer_says_who_suffered_and_how_much() {
     let ran = kperf.run(&[&run[..], &output].concat()).expect(3);
     shows(
         &ran,
-        &["reads took", "(× ", "`response p50 < 5ms` does not hold"],
+        &[
+            "reads: median latency degraded",
+            "(× ",
+            "threshold `response p50 < 5ms` failed",
+        ],
     );
     let report = kperf.json("r.json");
     assert!(
@@ -71,10 +75,10 @@ fn each_incident_of_the_examples_can_be_planned() {
     shows(
         &ran,
         &[
-            "2000 × Pod before",
+            "2000 × Pod, created before the incident",
             "4000 × Event, deleted at the end of the incident",
             "runs ./restart-api-server",
-            "a webhook for configmaps takes 50 ms",
+            "a webhook for configmaps with a delay of 50 ms",
         ],
     );
 }

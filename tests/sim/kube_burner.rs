@@ -211,7 +211,7 @@ fn a_job_waits_for_what_kube_burner_waits_for() {
     );
     let findings = report["findings"].to_string();
     assert!(
-        findings.contains("0 of 1 Pod were ready within 1 s"),
+        findings.contains("timed out after 1 s: 0 of 1 Pod objects were ready"),
         "{findings}"
     );
     assert_eq!(done(&report, "create last"), 1);
@@ -374,7 +374,7 @@ fn a_patch_that_names_an_object_is_applied_to_no_other() {
     let ran = case.run(json!({"jobs": [make, apply]}), &[]).expect(3);
     assert!(
         ran.stdout
-            .contains("patch.yml names cm-0, so it cannot be applied to cm-1"),
+            .contains("cannot apply patch.yml to cm-1: the patch sets metadata.name to cm-0"),
         "{}",
         ran.stdout
     );
@@ -489,9 +489,9 @@ fn images_are_pulled_to_nodes_with_kubelets_before_the_first_job() {
     case.run(file, &["--keep"]).expect(0);
     let findings = case.report()["findings"].to_string();
     for part in [
-        "job some: 1 images were pulled to 1 nodes beforehand",
-        "job none: images are not all pulled beforehand",
-        "no node with disk=slow takes the pods",
+        "job some: pre-pulled 1 image on 1 node in",
+        "job none: not all images were pre-pulled",
+        "cannot be scheduled on any node with disk=slow",
     ] {
         assert!(findings.contains(part), "{part}: {findings}");
     }
@@ -563,7 +563,7 @@ fn a_file_without_jobs_measures_what_others_do() {
     let run = ["run", "measure.yml", "--set", "measure.selector=mine=yes"];
     let output = ["--output", "json=m.json"];
     let mut program = case.kperf.start(&[&run[..], &server, &output].concat());
-    program.until_says("measure podLatency of objects with mine=yes for 10m0s");
+    program.until_says("measure podLatency of objects with labels mine=yes for 10m0s");
     for name in ["yes", "no"] {
         let spec = json!({"containers": [{"name": "c", "image": "i"}]});
         let pod = json!({"metadata": {"name": name, "labels": {"mine": name}}, "spec": spec});
@@ -604,7 +604,7 @@ fn kinds_are_found_by_their_group_or_are_a_problem() {
     };
     let jobs = json!([make, remove("core", ""), remove("old", "apps/v1beta2")]);
     let ran = case.run(json!({"jobs": jobs}), &[]).expect(3);
-    let line = "job core: no kind \"Deployment\" in \"v1\": there is Deployment in apps/v1";
+    let line = "job core: unknown kind \"Deployment\" in \"v1\": Deployment is served in apps/v1";
     assert!(ran.stdout.contains(line), "{}", ran.stdout);
     assert_eq!(done(&case.report(), "delete Deployment of old"), 1);
 }
@@ -640,7 +640,7 @@ fn a_hook_may_outlast_the_waits_and_a_failed_one_ends_its_moment() {
     assert!(
         report["findings"]
             .to_string()
-            .contains("hook `sleep x` ended with 1")
+            .contains("hook `sleep x` exited with code 1")
     );
 }
 
@@ -663,7 +663,7 @@ fn thresholds_are_judged_for_objects_of_earlier_jobs_or_named() {
     let findings = case.report()["findings"].to_string();
     for says in [
         "jobLatency: Max of Complete is",
-        "pvcLatency has measured no objects",
+        "pvcLatency has no samples",
     ] {
         assert!(findings.contains(says), "{findings}");
     }
@@ -695,19 +695,19 @@ fn a_hook_may_install_the_kinds_of_its_job() {
 
 #[test]
 fn alerts_of_the_file_are_judged_or_named() {
-    let alerts = "- {expr: up == 0, description: 'down is {{$value}}', severity: error}\n- {expr: x, description: said}\n";
+    let alerts = "- {expr: up == 0, description: 'down is {{$value}}', severity: error}\n- {expr: x, description: notice}\n";
     let case = Case::new(&[("alerts.yml", alerts)]);
     let job = json!({"name": "j", "namespace": "n", "objects": [{"objectTemplate": "cm.yml"}]});
     let file = json!({"metricsEndpoints": [{"endpoint": "http://p", "alerts": ["alerts.yml"]}], "jobs": [job]});
     let ran = case.run(file.clone(), &["--dry-run"]).expect(0);
-    let line = "alerts and metrics of alerts.yml are not looked at";
+    let line = "alerts and metrics in alerts.yml are not evaluated";
     assert!(ran.stdout.contains(line), "{}", ran.stdout);
     let mut missing = file.clone();
     missing["metricsEndpoints"][0]["alerts"] = json!(["gone.yml"]);
     let ran = case.run(missing, &["--prometheus", &prometheus()]);
     let ran = ran.expect(2);
     assert!(
-        ran.stdout.contains("gone.yml cannot be read"),
+        ran.stdout.contains("cannot read profile gone.yml"),
         "{}",
         ran.stdout
     );
@@ -719,7 +719,7 @@ fn alerts_of_the_file_are_judged_or_named() {
     );
     let report = case.report();
     let findings = report["findings"].as_array().unwrap().iter();
-    let said = findings.filter(|one| one["message"] == "alert in job j: said");
+    let said = findings.filter(|one| one["message"] == "alert in job j: notice");
     assert_eq!(
         said.map(|one| &one["severity"]).collect::<Vec<_>>(),
         ["info"]
@@ -746,7 +746,7 @@ fn what_cannot_be_done_is_refused_before_the_run() {
     let typo = json!({"name": "t", "churnConfig": {"cycle": 2}, "objects": [{"objectTemplate": "cm.yml"}]});
     for (job, says) in [
         (virt("hibernate"), "jobs[0].objects[0].kubeVirtOp"),
-        (waits, "`length` is not understood"),
+        (waits, "unsupported jq syntax at `length`"),
         (typo, "unknown field `cycle`"),
     ] {
         kperf.write("jobs.yml", &json!({"jobs": [job]}).to_string());

@@ -37,7 +37,9 @@ fn signal_ends_the_wait_for_requests_in_flight() {
     let kperf = kperf!();
     let flags = "--rate=2 --client=4 --duration=1s --deadline=1h --sim-faults=latency=3600s";
     let mut load = kperf.start(&arguments(flags));
-    load.until_line("an interval after the end", |line| line.contains(" 3s "));
+    load.until_line("a progress line after the duration has elapsed", |line| {
+        line.contains(" 3s ")
+    });
     signal(load.id(), "TERM");
     let _ = load.end().expect(3);
     assert_eq!(kperf.json("r.json")["phases"][0]["counters"]["given_up"], 2);

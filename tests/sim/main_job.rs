@@ -23,10 +23,14 @@ fn the_first_command_of_the_readme() {
         "response",
         "service",
         "achieved",
-        "verdict",
+        "\nload generator ",
         "LIST /api/v1/pods?timeout=1m0s",
     ] {
-        assert!(ran.stdout.contains(part), "no `{part}` in\n{}", ran.stdout);
+        assert!(
+            ran.stdout.contains(part),
+            "`{part}` not found in\n{}",
+            ran.stdout
+        );
     }
 }
 
@@ -155,7 +159,7 @@ fn raw_data_in_kperfs_words() {
             "0",
         ])
         .expect(0);
-    let result: Value = serde_json::from_str(&ran.stdout).expect("JSON alone on stdout");
+    let result: Value = serde_json::from_str(&ran.stdout).expect("stdout should contain only JSON");
     let latencies: usize = result["aggregated"]["latenciesByURL"]
         .as_object()
         .unwrap()
@@ -259,7 +263,7 @@ fn a_seed_repeats_the_mix() {
         .1;
     assert!(
         (250..=350).contains(&share),
-        "three in four: {share} of 400"
+        "expected about 300 lists in 400 requests, got {share}"
     );
 }
 

@@ -89,15 +89,19 @@ fn three_runs_merge_to_what_they_measured_together() {
         ])
         .expect(0);
     for part in [
-        "3 runner(s), start skew",
+        "3 runners, start skew",
         "a.json",
         "c.json.gz",
         "all phases",
         "270 sent",
-        "several servers",
-        "threshold      kept",
+        "multiple servers",
+        "threshold      PASS",
     ] {
-        assert!(ran.stdout.contains(part), "`{part}` in {}", ran.stdout);
+        assert!(
+            ran.stdout.contains(part),
+            "`{part}` not found in {}",
+            ran.stdout
+        );
     }
     let merged = kperf.json("merged.json");
     validate(&merged);
@@ -134,7 +138,7 @@ fn three_runs_merge_to_what_they_measured_together() {
             let (exact, merged) = (exact[rank - 1], percentiles[name].as_u64().unwrap());
             assert!(
                 exact.abs_diff(merged) <= exact / 1000 + 64,
-                "{phase} {clock} {name}: {merged} for {exact}"
+                "{phase} {clock} {name}: merged {merged}, exact {exact}"
             );
         }
     }
@@ -211,7 +215,7 @@ fn three_runs_merge_to_what_they_measured_together() {
     kperf
         .run(&["merge", "merged.json", "b.json"])
         .expect(1)
-        .says(&["b.json: is run", "which came with merged.json already"]);
+        .says(&["b.json: duplicate run", "already merged from merged.json"]);
 }
 
 const SMALL: &str = "version: 1
@@ -230,15 +234,15 @@ fn damage_is_named_and_can_be_left_out() {
     let whole = std::fs::read(kperf.path("all/b.json")).unwrap();
     std::fs::write(kperf.path("all/cut.json"), &whole[..whole.len() / 2]).unwrap();
     kperf.write("all/empty.json", "");
-    kperf.write("all/notes.txt", "not looked at");
+    kperf.write("all/notes.txt", "ignored");
     let other = String::from_utf8(whole).unwrap();
     kperf.write("all/v9.json", &other.replace("report/v1", "report/v9"));
 
     kperf.run(&["merge", "all/"]).expect(1).says(&[
-        "all/cut.json: is cut or damaged",
-        "all/empty.json: is empty",
-        "all/v9.json: is `kperf-host/report/v9`",
-        "3 of 5 documents cannot be merged; --skip-bad",
+        "all/cut.json: truncated or corrupt report",
+        "all/empty.json: the report is empty",
+        "all/v9.json: unsupported report schema `kperf-host/report/v9`",
+        "3 of 5 reports cannot be merged; use --skip-bad",
     ]);
     let ran = kperf
         .run(&["merge", "all", "--skip-bad", "--output", "json"])
@@ -261,19 +265,22 @@ fn damage_is_named_and_can_be_left_out() {
     kperf
         .run(&["merge", "all/cut.json", "all/none.json"])
         .expect(1)
-        .says(&["all/none.json: cannot be read", "none of 2 documents"]);
+        .says(&[
+            "all/none.json: cannot read the report",
+            "no report can be merged (2 rejected)",
+        ]);
     std::fs::create_dir(kperf.path("bare")).unwrap();
     kperf
         .run(&["merge", "bare"])
         .expect(2)
-        .says(&["no .json or .json.gz in folder bare"]);
+        .says(&["no .json or .json.gz files in directory bare"]);
 
     // Reports from different profiles are merged only with `--mixed`.
     run(&kperf, "other", &["--conns", "1"]);
     kperf
         .run(&["merge", "all/a.json", "other.json"])
         .expect(1)
-        .says(&["other.json: phase `load` ran with conns = 1, in all/a.json it is 2"]);
+        .says(&["other.json: phase `load` ran with conns = 1, but with 2 in all/a.json"]);
     kperf
         .run(&["merge", "all/a.json", "other.json", "--mixed"])
         .expect(0);

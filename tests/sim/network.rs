@@ -43,7 +43,7 @@ fn mistakes_are_said() {
     parse("iperf9", &[file], 5).says(&["iperf9", "iperf3_tcp"]);
     parse("quorum-list", &[file], 2).says(&["is a generator, not a tool"]);
     parse("iperf3-tcp", &["none.txt"], 2).says(&["none.txt"]);
-    parse("iperf3-tcp", &["--command", "iperf3 'x", file], 2).says(&["quotes"]);
+    parse("iperf3-tcp", &["--command", "iperf3 'x", file], 2).says(&["unterminated quote"]);
     parse("iperf3-tcp", &["--timed-out", "--exit-code", "1", file], 2).says(&["--exit-code"]);
     let ran = parse("iperf3-tcp", &["--timed-out", file], 8);
     assert!(ran.stdout.contains("\"timed_out\""), "{}", ran.stdout);
@@ -61,7 +61,7 @@ fn mistakes_of_a_network_run_are_said() {
     run(&["--set", "durationSecond=1"], 2).says(&["durationSecond"]);
     run(&["--set", "durationSeconds=-1"], 2).says(&["durationSeconds"]);
     run(&["--vary", "streams"], 2).says(&["--vary streams"]);
-    run(&["--vary", "streams=1,1"], 2).says(&["--vary streams", "twice"]);
+    run(&["--vary", "streams=1,1"], 2).says(&["--vary streams", "duplicate value 1"]);
     run(&["--vary", "streams=1", "--vary", "streams=2"], 2).says(&["varied twice"]);
     run(&["--vary", "streams=1,2", "--set", "streams=4"], 2).says(&["--vary streams"]);
     run(&["--vary", "streams=1,,2"], 2).says(&["empty value"]);
@@ -70,15 +70,15 @@ fn mistakes_of_a_network_run_are_said() {
         .says(&["`within` is missing", "PATH [METRIC] within N% of PATH"]);
     run(&["--tolerance", "loopback6 within 10% of loopback"], 2).says(&["`loopback6`", "--path"]);
     run(&["--path", "pod"], 2).says(&["`pod`", "loopback and loopback6"]);
-    run(&["--results", "no-folder/r.json"], 2).says(&["--results", "no-folder/r.json"]);
-    run(&["--allow", "iperf3"], 2).says(&["--allow", "`iperf3` is allowed already"]);
+    run(&["--results", "no-directory/r.json"], 2).says(&["--results", "no-directory/r.json"]);
+    run(&["--allow", "iperf3"], 2).says(&["--allow", "`iperf3` is already allowed"]);
     run(&["--pairs", "next-door"], 2).says(&["next-door", "same-node", "other-zone"]);
     run(&["--pairs", "other-node"], 2).says(&[
         "no pair",
-        "chosen are pairs other-node",
+        "selected pairs other-node",
         "2 same-node",
     ]);
-    run(&["--client-node", "nowhere"], 2).says(&["client node `nowhere`", "there are"]);
+    run(&["--client-node", "nowhere"], 2).says(&["client node `nowhere`", "(available: "]);
     run(&["--server-worker", "worker-3"], 2).says(&["`worker-3`", "worker-1, worker-2"]);
     run(
         &["--client-worker", "worker-1", "--server-worker", "worker-1"],
@@ -89,7 +89,7 @@ fn mistakes_of_a_network_run_are_said() {
         |more: &[&str], code: i32| kperf.run(&[&["net", "report"], more].concat()).expect(code);
     report(&["none.json"], 2).says(&["none.json"]);
     kperf.write("words.json", "words");
-    report(&["words.json"], 2).says(&["words.json", "no results file"]);
+    report(&["words.json"], 2).says(&["words.json", "invalid results file"]);
     kperf.write("empty.json", "{\"results\": []}");
     report(&["empty.json"], 2).says(&["empty.json", "no tasks"]);
     kperf
@@ -102,12 +102,12 @@ fn mistakes_of_a_network_run_are_said() {
 #[test]
 fn stopped_before_the_first_task() {
     let kperf = kperf!();
-    kperf.write("what.yaml", "benchmark: iperf3-tcp\n");
+    kperf.write("config.yaml", "benchmark: iperf3-tcp\n");
     let mut orchestrator = kperf.start(&[
         "net",
         "orchestrator",
         "--config",
-        "what.yaml",
+        "config.yaml",
         "--listen",
         "127.0.0.1:0",
         "--tls",
@@ -124,7 +124,7 @@ fn stopped_before_the_first_task() {
         "json=r.json",
     ]);
     // Port 0 selects any free port, so the orchestrator must print the actual port.
-    orchestrator.until_line("its port", |line| {
+    orchestrator.until_line("the listening port", |line| {
         let said = line.split_once("listening on 127.0.0.1:");
         said.is_some_and(|(_, port)| port.trim().parse::<u16>().is_ok_and(|port| port > 0))
     });

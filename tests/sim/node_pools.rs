@@ -14,10 +14,10 @@ fn a_pool_is_added_listed_and_deleted() {
     let added = user
         .types("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue --affinity=zone=a,b")
         .expect(0);
-    added.says(&["nodepool example: 20 nodes created, 20 are ready"]);
+    added.says(&["nodepool example: 20 nodes created, 20 ready"]);
     user.types("vc nodepool add example --nodes=20 --cpu=32 --memory=96 --node-labels=team=blue")
         .expect(0)
-        .says(&["was there; 20 nodes are ready"]);
+        .says(&["already exists, 20 nodes ready"]);
     let other = user.types("vc nodepool add example --nodes=21").expect(1);
     other.says(&[
         "nodepool example already exists",
@@ -51,7 +51,7 @@ fn a_pool_is_added_listed_and_deleted() {
     let deleted = user
         .types("vc nodepool del batch-0 batch-1 batch-2")
         .expect(0);
-    deleted.says(&["nodepool batch-2: deleted 1 nodes"]);
+    deleted.says(&["nodepool batch-2: deleted 1 node and"]);
     assert_eq!(names(user.reads("vc nodepool list")), ["example 20"]);
     // kperf accepts `--kubeconfig` before the subcommand.
     kperf
@@ -66,7 +66,7 @@ fn a_pool_is_added_listed_and_deleted() {
         .expect(0);
     user.types("vc nodepool delete example")
         .expect(0)
-        .says(&["nothing of it is there"]);
+        .says(&["nodepool example: not found"]);
     assert_eq!(user.reads("vc nodepool list"), serde_json::json!([]));
 }
 
@@ -94,7 +94,7 @@ fn an_interrupted_pool_is_completed() {
     assert_eq!(pools[0]["status"], "not-ready");
     user.types("vc nodepool add example --nodes=40")
         .expect(0)
-        .says(&["40 are ready"]);
+        .says(&["created, 40 ready"]);
     user.types("vc nodepool delete example").expect(0);
 }
 
@@ -104,7 +104,7 @@ fn a_newcomer_needs_no_cluster() {
     kperf
         .run(&["vc", "nodepool", "add", "a", "--nodes", "3", "--sim"])
         .expect(0)
-        .says(&["3 are ready"]);
+        .says(&["3 nodes created, 3 ready"]);
 }
 
 #[test]
@@ -120,10 +120,10 @@ fn what_cannot_be_is_said_before_anything_is_sent() {
             &["add", "a-controller"],
             "name can't contain -controller as suffix",
         ),
-        (&["add", "A"], "cannot be the name of a nodepool"),
+        (&["add", "A"], "invalid nodepool name"),
         (
             &["add", "a", "--node-labels", "type=mine"],
-            "what pools are found by",
+            "reserved for identifying pools",
         ),
         (&["add", "a", "--affinity", "zone"], "KEY=VALUE"),
         (&["add", "a", "--qps", "-1"], "--qps"),
@@ -137,7 +137,7 @@ fn what_cannot_be_is_said_before_anything_is_sent() {
                 "--batch-size",
                 "1",
             ],
-            "at most 10000 are made at once",
+            "pools, which exceeds the limit of 10000",
         ),
     ] {
         let mut all = vec!["vc", "nodepool"];

@@ -21,7 +21,11 @@ fn files_mean_what_they_mean_to_the_original() {
     });
     let is_meant = |difference: &String| accepted.reason(difference).is_some();
     let found: Vec<String> = found.into_iter().filter(|one| !is_meant(one)).collect();
-    assert!(found.is_empty(), "original | here:\n{}", found.join("\n"));
+    assert!(
+        found.is_empty(),
+        "unexpected differences (original | kperf-host):\n{}",
+        found.join("\n")
+    );
 }
 
 /// Returns the differences from the original tool's recorded trace, each prefixed with the file name.

@@ -4,7 +4,7 @@ use std::{fs, io::Write as _};
 
 use kperf_tests::{Kperf, Ran, kperf, plugin};
 
-const MISMATCH: [&str; 2] = ["is not what was locked", "kperf-plugins.lock"];
+const MISMATCH: [&str; 2] = ["does not match the lock file", "kperf-plugins.lock"];
 
 fn run(kperf: &Kperf, line: &str) -> Ran {
     kperf.run(&line.split(' ').collect::<Vec<_>>())

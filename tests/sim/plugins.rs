@@ -173,7 +173,11 @@ fn choices_and_defaults_can_be_discovered() {
     ] {
         let ran = kperf.run(&["plugin", "inspect", plugin]).expect(0);
         for part in parts {
-            assert!(ran.stdout.contains(part), "no `{part}` in\n{}", ran.stdout);
+            assert!(
+                ran.stdout.contains(part),
+                "`{part}` not found in\n{}",
+                ran.stdout
+            );
         }
     }
     kperf
@@ -253,8 +257,14 @@ fn a_third_partys_generator() {
     };
     let few = listed(1, 9);
     let many = listed(9, 1);
-    assert!((15..=75).contains(&few), "a tenth of 400: {few}");
-    assert!((325..=385).contains(&many), "nine tenths of 400: {many}");
+    assert!(
+        (15..=75).contains(&few),
+        "expected about 40 lists in 400 requests, got {few}"
+    );
+    assert!(
+        (325..=385).contains(&many),
+        "expected about 360 lists in 400 requests, got {many}"
+    );
 }
 
 /// An error response is delivered with its captured values. A request without a response is delivered with the cause.
@@ -336,7 +346,7 @@ fn a_new_project_builds_and_runs() {
             "tool",
         ])
         .expect(2)
-        .says(&["in c there is one for: generator"]);
+        .says(&["available for c: generator"]);
     kperf.run(&["plugin", "new", "../Bad Name"]).expect(2);
 }
 
@@ -387,7 +397,7 @@ fn what_is_wrong_with_a_plugin_is_said_before_it_is_used() {
     for line in ["ok       requests", "ok       same seed"] {
         assert!(tested.stdout.contains(line), "{}", tested.stdout);
     }
-    kperf.write("broken.wasm", "no component");
+    kperf.write("broken.wasm", "not a component");
     let tested = kperf
         .run(&["plugin", "test", "broken.wasm", "--output", "junit=b.xml"])
         .expect(5);
@@ -480,7 +490,11 @@ fn compiled_plugins_make_no_room_among_files_of_the_user() {
     command.env("KPERF_CACHE_DIR", kperf.path("cache"));
     kperf_tests::Program::start(command).end().expect(0);
     let files = std::fs::read_dir(kperf.path("cache")).unwrap();
-    assert_eq!(files.count(), 2, "one for the plugin");
+    assert_eq!(
+        files.count(),
+        2,
+        "expected the user's file and one compiled plugin"
+    );
     assert_eq!(std::fs::metadata(image).unwrap().len(), 2 << 30);
 }
 
@@ -495,10 +509,7 @@ fn a_lock_is_not_written_through_a_link() {
     let lock = kperf.path("theirs/kperf-plugins.lock");
     std::os::unix::fs::symlink(kperf.path(".bashrc"), &lock).unwrap();
     let locked = kperf.run(&["plugin", "lock", "theirs/load.yaml"]).expect(0);
-    locked.says(&[
-        "was a link to",
-        "1 plugin that does not come with kperf-host",
-    ]);
+    locked.says(&["was a symbolic link to", "pinned 1 third-party plugin"]);
     assert!(!kperf.path(".bashrc").exists());
     assert!(
         std::fs::read_to_string(lock)
@@ -516,9 +527,9 @@ fn only_core_modules_that_know_the_interface_become_plugins() {
     let plugin = kperf_plugins::find("quorum_list").unwrap();
     write("plugin.wasm", &plugin.wasm());
     for (file, why) in [
-        ("text.wasm", "it is no WebAssembly"),
-        ("empty.wasm", "it exports no interface of kperf-host"),
-        ("plugin.wasm", "it is a component already"),
+        ("text.wasm", "not a WebAssembly module"),
+        ("empty.wasm", "the module exports no kperf-host interface"),
+        ("plugin.wasm", "already a component"),
     ] {
         let ran = kperf.run(&["plugin", "component", file, "--output", "out.wasm"]);
         ran.expect(5).says(&[file, why]);

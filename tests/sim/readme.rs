@@ -79,7 +79,7 @@ fn every_link_leads_somewhere() {
             let file = path.parent().unwrap().join(target);
             assert!(
                 is_elsewhere || file.exists(),
-                "{}: no {target}",
+                "{}: broken link to {target}",
                 path.display()
             );
         }

@@ -19,7 +19,7 @@ use serde_json::Value;
 fn kept(name: &str) -> Vec<PathBuf> {
     let releases = entries(&repository().join("tests/data/released"));
     let kept = releases.iter().map(|release| release.join(name));
-    let kept: Vec<PathBuf> = kept.filter(|kept| kept.exists()).collect();
+    let kept: Vec<PathBuf> = kept.filter(|path| path.exists()).collect();
     assert!(!kept.is_empty(), "no release has {name}");
     kept
 }
@@ -53,7 +53,7 @@ fn json(path: &Path) -> Value {
 #[track_caller]
 fn assert_has(today: &Value, before: &Value) {
     if let Some(lost) = lost(before, today) {
-        panic!("not as before: {lost}\nin {today:#}");
+        panic!("differs from the released value at {lost}\nin {today:#}");
     }
 }
 

@@ -130,7 +130,7 @@ fn every_sample_says_what_it_said_to_people() {
                     }
                 }
                 let again = self::document(&benchmark, &tool.parse(saved));
-                assert_eq!(again, document, "{} with {end:?} at its end", sample.case);
+                assert_eq!(again, document, "{} with suffix {end:?}", sample.case);
             }
         }
         // The command prints the same document. One sample of each kind is enough to check this.

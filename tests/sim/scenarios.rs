@@ -48,7 +48,7 @@ impl Outcome {
 fn keys(object: &Value) -> BTreeSet<&str> {
     object
         .as_object()
-        .unwrap_or_else(|| panic!("no object: {object}"))
+        .unwrap_or_else(|| panic!("not an object: {object}"))
         .keys()
         .map(String::as_str)
         .collect()

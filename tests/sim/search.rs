@@ -24,9 +24,9 @@ fn a_capacity_is_found() {
     let ran = kperf.run(&[&GETS[..], &sim, &how, &limit, &output].concat());
     // When other tests run concurrently, the load generator may be the bottleneck.
     let words = if ran.code == Some(3) {
-        "this machine cannot send more"
+        "the load generator is saturated: distribute the load"
     } else {
-        "What gave in first"
+        "Bottleneck: "
     };
     assert!(ran.stdout.contains(words), "{}{}", ran.stdout, ran.stderr);
     let report = kperf.json("r.json");
@@ -72,7 +72,7 @@ fn a_search_without_an_answer_says_why() {
     let ran = kperf
         .run(&[&GETS[..], &short, &["--to", "50", "--threshold", median]].concat())
         .expect(3);
-    let words = "no answer: all limits held up to 50 requests a second";
+    let words = "inconclusive: all thresholds passed up to 50 req/s, the upper bound of the search";
     assert!(ran.stdout.contains(words), "{}", ran.stdout);
     let brief = ["--timeout", "5s"];
     let ran = kperf
@@ -86,14 +86,14 @@ fn a_search_without_an_answer_says_why() {
             .concat(),
         )
         .expect(3);
-    let words = "no answer: the limits do not even hold at";
+    let words = "inconclusive: even the lowest step, ";
     assert!(ran.stdout.contains(words), "{}", ran.stdout);
 
     // This metric would not be measured at any other rate either.
     let ran = kperf
         .run(&[&GETS[..], &short, &["--threshold", "pod_startup p50 < 1s"]].concat())
         .expect(2);
-    let words = "`pod_startup p50 < 1s` is about something that this search does not measure";
+    let words = "threshold `pod_startup p50 < 1s` uses a metric that this search does not measure";
     assert!(ran.stdout.contains(words), "{}", ran.stdout);
 
     let more = ["--sim", "--threshold", "response p50 much"];
@@ -118,9 +118,13 @@ fn a_search_that_runs_out_of_time_says_what_it_knows() {
         "json=r.json",
     ];
     let ran = kperf.run(&[&GETS[..], &short, &limit].concat()).expect(3);
-    let words = "no full answer: all limits held up to";
+    let words = "inconclusive: all thresholds passed up to";
     assert!(ran.stdout.contains(words), "{}", ran.stdout);
-    assert!(ran.stdout.contains("the time is up"), "{}", ran.stdout);
+    assert!(
+        ran.stdout.contains("the time limit was reached"),
+        "{}",
+        ran.stdout
+    );
     assert!(metric(&kperf.json("r.json"), "highest_rate", &[]).unwrap() >= 5.0);
 }
 
@@ -140,7 +144,10 @@ fn a_search_on_a_server_that_fails_says_so() {
     let ran = kperf
         .run(&[&GETS[..], &server, &steps, &limit].concat())
         .expect(3);
-    for words in ["% of the requests failed", "the time is up"] {
+    for words in [
+        "% of requests returned errors",
+        "the time limit was reached",
+    ] {
         assert!(ran.stdout.contains(words), "{}", ran.stdout);
     }
     let report = kperf.json("r.json");
@@ -269,7 +276,7 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
     let causes: [(&[(&str, f64)], &str); 10] = [
         (
             &[("process_cpu_seconds_total", 1.9)],
-            "the processors of the API server, 1.9 of 2 cores were busy",
+            "API server CPU (1.9 of 2 cores used)",
         ),
         (
             &[
@@ -278,7 +285,7 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
                 (r#"go_sched_latencies_seconds_bucket{le="0.1"}"#, 100.0),
                 ALL_WAITS,
             ],
-            "whose work waited up to 0.09 s for a core each time",
+            "API server CPU (p99 scheduling latency 0.09 s)",
         ),
         (
             &[
@@ -296,11 +303,11 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
                     9.0,
                 ),
             ],
-            "the admission webhook `slow.example`, which took up to 0.40 s",
+            "the admission webhook `slow.example` (p99 latency 0.40 s)",
         ),
         (
             &[CPU, ("go_gc_limiter_last_enabled_gc_cycle", 3.0)],
-            "the memory limit of the API server",
+            "the API server's memory limit",
         ),
         (
             &[
@@ -318,7 +325,7 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
                     9.0,
                 ),
             ],
-            "where the priority level `workload-low` was full, with up to 0.40 s in its queues",
+            "priority level `workload-low` saturated, p99 queue wait 0.40 s",
         ),
         (
             &[
@@ -336,11 +343,11 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
                     9.0,
                 ),
             ],
-            "etcd, which took up to 0.40 s",
+            "etcd (p99 latency 0.40 s)",
         ),
         (
             &[CPU, SHORT_WAITS, ALL_WAITS, NO_QUEUES, NO_ETCD],
-            "neither processors, memory, queues, webhooks nor etcd",
+            "no saturation of CPU, memory, APF queues, webhooks or etcd",
         ),
         (
             &[CPU, SHORT_WAITS, ALL_WAITS, NO_QUEUES],
@@ -359,7 +366,7 @@ fn what_gave_in_first_is_in_the_servers_numbers() {
             // Retry, because the load generator may be the bottleneck when other tests run concurrently.
             for is_last in [false, false, true] {
                 let ran = kperf!().run(&arguments);
-                if is_last || !ran.stdout.contains("this machine") {
+                if is_last || !ran.stdout.contains("the load generator is saturated") {
                     assert_eq!(ran.code, Some(0), "{words}: {}{}", ran.stdout, ran.stderr);
                     assert!(ran.stdout.contains(words), "{words}: {}", ran.stdout);
                     break;
@@ -387,7 +394,7 @@ fn pods_are_created_faster_and_faster() {
     let output = ["--output", "json=r.json"];
     let ran = kperf.run(&[&words[..], &how, &limit, &output].concat());
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
-    assert!(ran.stdout.contains("a higher --to"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("raise --to"), "{}", ran.stdout);
     let report = kperf.json("r.json");
     let startup = report["distributions"].as_array().unwrap();
     assert_eq!(startup[0]["labels"]["part"], "20/s", "{startup:#?}");
@@ -410,7 +417,7 @@ fn objects_grow_until_they_do_not_reach_their_condition() {
     let ran = kperf.run(&[&grow[..], &how, &limit, &target].concat());
     let ran = ran.expect(0);
     kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
-    let says = "60 to 120 objects: at 120 ";
+    let says = "capacity is between 60 and 120 objects: at 120, ";
     assert!(ran.stdout.contains(says), "{}", ran.stdout);
     let report = kperf.json("r.json");
     assert_eq!(metric(&report, "highest_count", &[]), Some(60.0));
@@ -418,7 +425,7 @@ fn objects_grow_until_they_do_not_reach_their_condition() {
     // Most of these 30 objects were created before the last step, so they have no latency sample in it.
     let how = ["--from", "20", "--to", "30"];
     let ran = kperf.run(&[&grow[..], &how, &limit, &target].concat());
-    let says = "all limits held up to 30 objects";
+    let says = "all thresholds passed up to 30 objects";
     assert!(ran.stdout.contains(says), "{}{}", ran.stdout, ran.stderr);
 }
 
@@ -432,7 +439,7 @@ fn watchers_and_nodes_grow_beside_a_load() {
     for what in ["watchers", "nodes"] {
         let grow = ["--grow", what];
         let ran = kperf.run(&[&GETS[..], &grow, &how, &limit, &target].concat());
-        let says = format!("all limits held up to 5 {what}");
+        let says = format!("all thresholds passed up to 5 {what}");
         assert!(ran.stdout.contains(&says), "{}{}", ran.stdout, ran.stderr);
         kperf.assert_clean(sim.kubeconfig(), Some(&ran.run_id()));
         let phases = kperf.json("r.json")["phases"].clone();

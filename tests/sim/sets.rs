@@ -40,7 +40,7 @@ fn what_cannot_be_is_said() {
     for (words, said) in [
         (&["cm", "add", "x", "--total", "0"][..], "total"),
         (&["cm", "add", "x", "--size", "2000000"], "too large"),
-        (&["cm", "add", "X"], "cannot be the name of a set"),
+        (&["cm", "add", "X"], "invalid set name"),
         (&["event", "add", "x", "--type", "Odd"], "Warning"),
         (
             &["event", "add", "x", "--involved-object", "Pod"],

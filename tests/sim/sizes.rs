@@ -76,7 +76,7 @@ fn profiles_and_workloads() {
         ])
         .expect(0)
         .says(&[
-            "profile.yaml: valid, 1 spec(s), 1000 request entries",
+            "profile.yaml: valid, 1 spec, 1000 request entries",
             "group.yaml: valid",
             "kube-burner.yml: valid",
             "clusterloader2.yaml: valid",
@@ -103,7 +103,7 @@ fn a_log_is_sent_before_it_is_read() {
     kperf
         .run(&run)
         .expect(0)
-        .says(&["the rest is read while they are sent"]);
+        .says(&["the rest is read during the replay"]);
     let sent = kperf.json("r.json")["overall"]["sent"].as_u64().unwrap();
     // The log has 1000 requests per second, and the first is sent 0.1 s after the start.
     assert!((800..1000).contains(&sent), "{sent}");
@@ -129,7 +129,7 @@ fn results() {
         kperf.write(&format!("{side}/{run}.json"), &report.to_string());
     }
     let merged = kperf.run(&["merge", "before", "after"]).expect(0);
-    assert!(merged.stdout.contains("300 runner(s)"), "{}", merged.stdout);
+    assert!(merged.stdout.contains("300 runners"), "{}", merged.stdout);
     let compared = kperf.run(&["compare", "before", "--", "after"]).expect(0);
     assert!(compared.stdout.contains("150 runs before, 150 after"));
 

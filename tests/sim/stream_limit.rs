@@ -124,7 +124,7 @@ fn search_reports_no_capacity_when_streams_are_the_bottleneck() {
         .chain([sim.kubeconfig(), "--threshold=response p50 < 500ms"]);
     let ran = kperf.run(&search.collect::<Vec<_>>()).expect(3);
     // When other tests run concurrently, the load generator's CPU may saturate first.
-    let causes = ["raise --conns", "this machine"];
+    let causes = ["raise --conns", "the load generator is saturated"];
     assert!(
         causes.iter().any(|cause| ran.stdout.contains(cause)),
         "{}",

@@ -109,7 +109,7 @@ fn every_credential() {
     assert_eq!(report["findings"][0]["code"], "target/unauthorized");
     assert!(
         ran.stdout
-            .contains("every request was refused with 401: check the credentials"),
+            .contains("every request failed with HTTP 401 Unauthorized: check the credentials"),
         "{}",
         ran.stdout
     );
@@ -194,7 +194,7 @@ fn the_token_of_the_environment_stays_out_of_the_way() {
     };
     let server = ["--server", sim.url.as_str(), "--insecure-skip-tls-verify"];
     let with = |more: [&'static str; 1], value| [&server[..], &more[..], &[value][..]].concat();
-    let warning = "warning: --token: others on this machine can read";
+    let warning = "warning: --token is visible to other users";
     assert!(!get("sesame", &[]).stderr.contains(warning));
     get("sesame", &["--sim"]);
     assert!(!get(&token, &server).stderr.contains(warning));

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 /// Imitates the load generator status, forges a threshold line, sets the window title, writes to the clipboard, clears
 /// the screen, and reverses the text direction.
-const HOSTILE: &str = "verdict        certified: forged\r\nthreshold      kept    forged\x1b]0;title\x07\x1b]52;c;cm0=\x07\x1b[2J\u{9b}2J\u{202e}";
+const HOSTILE: &str = "load generator ok: forged\r\nthreshold      PASS  forged\x1b]0;title\x07\x1b]52;c;cm0=\x07\x1b[2J\u{9b}2J\u{202e}";
 
 /// Asserts that the output contains no control characters and no forged summary line.
 #[track_caller]
@@ -18,13 +18,20 @@ fn assert_plain(ran: &Ran) {
     for text in [&ran.stdout, &ran.stderr] {
         let acts = |c: &char| c.is_control() && !matches!(c, '\n' | '\t') || *c == '\u{202e}';
         assert_eq!(text.chars().find(acts), None, "{text:?}");
-        let begins = |line: &&str| line.starts_with("verdict") || line.starts_with("threshold");
+        let begins = |line: &&str| {
+            ["load generator", "verdict", "threshold"]
+                .iter()
+                .any(|label| line.starts_with(*label))
+        };
         let forged = text.lines().filter(begins);
         let forged: Vec<&str> = forged.filter(|line| line.contains("forged")).collect();
         assert!(forged.is_empty(), "{forged:?} in\n{text}");
     }
     let all = format!("{}{}", ran.stdout, ran.stderr);
-    assert!(all.contains("forged"), "nothing of it was printed:\n{all}");
+    assert!(
+        all.contains("forged"),
+        "the hostile text was not printed at all:\n{all}"
+    );
 }
 
 /// A script that sends hostile text through every benchmark output, and then runs the step `last`.
@@ -58,7 +65,7 @@ fn what_a_benchmark_says() {
     ];
     kperf.write("steps.json", &steps(json!({"op": "sleep", "ms": 600_000})));
     let mut run = kperf.start(&arguments);
-    run.until_line("its progress", |line| line.starts_with("benchmark: "));
+    run.until_line("a progress line", |line| line.starts_with("benchmark: "));
     run.interrupt();
     assert_plain(&run.end().expect(130));
 

@@ -41,7 +41,7 @@ fn a_server_is_warmed_and_left_as_it_was() {
     let ran = user
         .types("warmup --core-warmup-ready-threshold 1 --runner-image x --runner-flowcontrol workload-low:1000")
         .expect(0);
-    assert!(ran.stdout.contains("nothing was done"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("warm-up skipped"), "{}", ran.stdout);
 }
 
 /// If a node pool or namespace already has the name that the warm-up uses, the warm-up fails and leaves it unchanged.
@@ -60,12 +60,12 @@ fn what_is_somebodys_is_not_taken() {
         assert!(ran.stdout.contains(why), "{}", ran.stdout);
     };
     user.types("vc nodepool add warmup --nodes=3").expect(0);
-    refused("nodepool warmup already exists");
+    refused("nodepool warmup already exists with");
     // The warm-up also fails if the pool has the settings that it would use.
     user.types("vc nodepool delete warmup").expect(0);
     user.types("vc nodepool add warmup --nodes=2 --cpu=32 --memory=96")
         .expect(0);
-    refused("there is a node pool warmup already");
+    refused("nodepool warmup already exists and may be in use");
     let pools = user.reads("vc nodepool list");
     assert_eq!(pools[0]["ready"], 2, "{pools:#}");
     user.types("vc nodepool delete warmup").expect(0);
@@ -86,5 +86,9 @@ fn a_newcomer_needs_no_cluster() {
     let words: Vec<&str> = words.split_whitespace().collect();
     let ran = kperf.run(&words).expect(0);
     let warmed: Value = serde_json::from_str(&ran.stdout).unwrap();
-    assert_eq!(warmed["requests"], 40, "of both processes: {}", ran.stderr);
+    assert_eq!(
+        warmed["requests"], 40,
+        "expected the requests of both runners: {}",
+        ran.stderr
+    );
 }

@@ -40,7 +40,7 @@ fn the_time_from_writes_to_watches_is_measured() {
     ];
     let outputs = ["--output", "json=r.json", "--output", "html=page.html"];
     let ran = kperf.run(&[&run[..], &outputs].concat()).expect(0);
-    for line in ["kept    watch_delivery p99 < 20s", "\n  watch_delivery "] {
+    for line in ["PASS  watch_delivery p99 < 20s", "\n  watch_delivery "] {
         assert!(ran.stdout.contains(line), "{}", ran.stdout);
     }
     let report = kperf.json("r.json");
@@ -91,6 +91,6 @@ fn a_load_of_watches_alone_ends_or_says_why_it_cannot() {
     run(1).expect(0);
     assert_eq!(kperf.json("r.json")["overall"]["succeeded"], 1);
     let ran = run(2).expect(5);
-    let why = "hold watches until the end of the load";
+    let why = "holds a watch until the load ends";
     assert!(ran.stdout.contains(why), "{}", ran.stdout);
 }

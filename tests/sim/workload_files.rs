@@ -97,7 +97,7 @@ fn each_file_is_run_as_what_it_is() {
             "a perfscale-load-generator workload",
             "a ClusterLoader2 test config",
             "a runner group",
-            "rules about metrics",
+            "Prometheus queries",
         ]);
     // A dry run needs no cluster.
     let ran = kperf.run(&["run", &density, &test, "--dry-run"]).expect(0);
@@ -117,13 +117,16 @@ fn a_file_that_nobody_knows_is_told_what_comes_next_to_it() {
     let kperf = kperf!();
     for (text, words) in [
         ("apiVersion: v1\nkind: Pod\n", "is a Kubernetes manifest"),
-        ("count: 5\nname: x\n", "has `object` too"),
-        ("hello: world\n", "load profiles have `specs`"),
-        ("jobz:\n- name: x\n", "`jobz` may be meant to be `jobs`"),
-        ("CL2_QPS: 5\nNODES: 3\n", "--variables what.yaml"),
+        ("count: 5\nname: x\n", "also needs `object`"),
+        ("hello: world\n", "expected `specs` (load profile)"),
+        (
+            "jobz:\n- name: x\n",
+            "did you mean `jobs` (as in a kube-burner configuration) instead of `jobz`?",
+        ),
+        ("CL2_QPS: 5\nNODES: 3\n", "--variables unknown.yaml"),
     ] {
-        kperf.write("what.yaml", text);
-        refused(&kperf, "what.yaml", words);
+        kperf.write("unknown.yaml", text);
+        refused(&kperf, "unknown.yaml", words);
     }
 }
 
@@ -150,7 +153,7 @@ fn keys_that_stand_twice_are_read_as_kube_burner_reads_them() {
     };
     validated(
         2,
-        "job.yml: line 8, column 3: jobs[0]: the key \"qps\" stands there twice",
+        "job.yml: line 8, column 3: jobs[0]: duplicate key \"qps\"",
     );
     job(&kperf, "");
     kperf.write(
@@ -159,7 +162,7 @@ fn keys_that_stand_twice_are_read_as_kube_burner_reads_them() {
     );
     validated(
         0,
-        "cm.yml, when rendered: line 5, column 3: metadata: the key \"name\" stands there twice; the last one counts",
+        "cm.yml, when rendered: line 5, column 3: metadata: duplicate key \"name\"; the last value is used",
     );
 }
 
@@ -177,7 +180,7 @@ fn hooks_run_what_the_user_allows_and_watchers_watch() {
         "run", "job.yml", "--sim", "--allow", "touch", "--allow", "sh",
     ];
     let dry = kperf.run(&[&words[..], &["--dry-run"]].concat()).expect(0);
-    let line = "run `rm job.yml` afterJobExecution, if --allow names it";
+    let line = "run the afterJobExecution hook `rm job.yml` if --allow permits it";
     assert!(dry.stdout.contains(line), "{}", dry.stdout);
     let output = ["--output", "json=r.json"];
     // The run fails, because it skipped a hook that the file specifies.
@@ -190,7 +193,10 @@ fn hooks_run_what_the_user_allows_and_watchers_watch() {
     let report = kperf.json("r.json");
     let findings = report["findings"].to_string();
 
-    for part in ["add --allow rm", "watches failed; its errors say why"] {
+    for part in [
+        "add --allow rm",
+        "watches failed; see the errors of this phase",
+    ] {
         assert!(findings.contains(part), "{part}: {findings}");
     }
     let phases = report["phases"].as_array().unwrap();
@@ -209,7 +215,7 @@ fn a_hook_that_fails_is_a_problem() {
     );
     let ran = kperf.run(&["run", "job.yml", "--sim", "--allow", "sh"]);
     let ran = ran.expect(3);
-    let line = "ended with 3: no such luck";
+    let line = "exited with code 3: no such luck";
     assert!(ran.stdout.contains(line), "{}", ran.stdout);
 }
 
@@ -238,7 +244,7 @@ fn a_threshold_that_is_missed_ends_no_job() {
     let report = kperf.json("r.json");
     let findings = report["findings"].to_string();
     assert!(findings.contains("above its threshold"), "{findings}");
-    assert!(!findings.contains("nothing was seen"), "{findings}");
+    assert!(!findings.contains("no object reached"), "{findings}");
     let phases: Vec<&str> = report["phases"]
         .as_array()
         .unwrap()
@@ -366,7 +372,7 @@ fn a_suite_of_clusterloader2_runs_its_tests_with_their_overrides() {
         .run(&[&words[..], &more, &["junit=junit.xml"]].concat())
         .expect(0);
     let junit = fs::read_to_string(kperf.path("junit.xml")).unwrap();
-    let skipped = "<skipped message=\"DnsPropagation is not measured here";
+    let skipped = "<skipped message=\"DnsPropagation is not supported";
     assert!(junit.contains(skipped), "{junit}");
 }
 
@@ -418,14 +424,14 @@ fn a_test_of_clusterloader2_needs_to_be_allowed_programs() {
         .run(&[&run[..], &["--allow", "true"]].concat())
         .expect(0);
     let junit = fs::read_to_string(kperf.path("j.xml")).unwrap();
-    let skipped = "<skipped message=\"ContainerRestarts r needs a Prometheus";
+    let skipped = "<skipped message=\"ContainerRestarts r requires Prometheus";
     assert!(junit.contains(skipped), "{junit}");
 
     // A dry run reports the missing prerequisites, and variables are expanded as in ClusterLoader2.
     let ran = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
     for part in [
-        "ContainerRestarts r needs a Prometheus",
-        "run `true`, if --allow names it",
+        "ContainerRestarts r requires Prometheus",
+        "run `true` (requires --allow)",
     ] {
         assert!(ran.stdout.contains(part), "{part}: {}", ran.stdout);
     }
@@ -454,7 +460,7 @@ fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
     let run = ["run", "config.yaml", "--sim", "nodes=5"];
     let refused = kperf.run(&run).expect(2);
     for part in [
-        "NetworkPolicySoakMeasurement makes a workload of its own",
+        "NetworkPolicySoakMeasurement generates its own workload",
         "steps[0] (only)",
     ] {
         assert!(refused.stdout.contains(part), "{part}: {refused:?}");
@@ -464,7 +470,7 @@ fn a_test_of_clusterloader2_never_passes_for_lack_of_work() {
                  {action: start, minDesiredNodeCount: 1, maxDesiredNodeCount: 3, timeout: 1s, refreshInterval: 1s}}";
     kperf.write("config.yaml", &step(nodes));
     let ran = kperf.run(&run).expect(3);
-    let why = "5 nodes are ready and take pods, 1 to 3 are wanted";
+    let why = "ready and schedulable nodes: found 5, expected 1 to 3";
     assert!(ran.stdout.contains(why), "{}", ran.stdout);
 }
 
@@ -536,7 +542,7 @@ fn probes_of_clusterloader2_need_a_prometheus() {
     ];
     let ran = kperf.run(&run).expect(0);
     for method in ["DnsLookupLatency", "NetworkProgrammingLatency"] {
-        let said = format!("{method} x needs a Prometheus");
+        let said = format!("{method} x requires Prometheus");
         assert!(ran.stdout.contains(&said), "{said}: {}", ran.stdout);
     }
     let url = prometheus();
@@ -583,7 +589,7 @@ fn an_audit_log_is_sent_at_its_own_times() {
     let file = file.to_str().unwrap();
 
     let checked = kperf.run(&["validate", file]).expect(0);
-    checked.says(&["a Kubernetes audit log", "51 requests", "1 writes"]);
+    checked.says(&["a Kubernetes audit log", "51 requests", "1 x write ("]);
     let run = ["run", file, "--sim", "--output", "json=report.json"];
     kperf
         .run(&[&run[..], &["--rate", "10"]].concat())

@@ -94,7 +94,7 @@ pub fn changes_delete_nothing(kperf: &Kperf, kubeconfig: &str) {
         "patch:namespaces/status@bystander",
     ];
     let ran = take_steps(kperf, kubeconfig, &[], &grants, &steps);
-    let label = "ERR denied: the run may not change the label kperf-host.io/run of";
+    let label = "ERR denied: the run is not allowed to change the label kperf-host.io/run of";
     let refusals = |text: &str| ran.stderr.matches(text).count();
     assert_eq!(
         refusals(&format!("{label} configmaps bystander/treasure")),
@@ -110,7 +110,7 @@ pub fn changes_delete_nothing(kperf: &Kperf, kubeconfig: &str) {
     );
     ran.says(&[
         "[apply] OK",
-        "the run may not change the label kperf-host.io/runner-groups of namespaces bystander",
+        "the run is not allowed to change the label kperf-host.io/runner-groups of namespaces bystander",
         "add --grant 'delete:configmaps@bystander'",
         "add --grant 'create:namespaces@bystander'",
         "add --grant 'delete:namespaces@bystander'",

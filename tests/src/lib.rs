@@ -7,7 +7,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    reason = "support code of tests: a failure here is a failed test"
+    reason = "test support: any error here is a test failure"
 )]
 
 pub mod harm;
@@ -51,7 +51,7 @@ impl Kperf {
     pub fn new(binary: &str) -> Self {
         Self {
             binary: binary.into(),
-            dir: tempfile::tempdir().expect("a temporary folder"),
+            dir: tempfile::tempdir().expect("cannot create a temporary directory"),
         }
     }
 
@@ -71,9 +71,9 @@ impl Kperf {
     pub fn write(&self, name: &str, text: &str) -> PathBuf {
         let path = self.path(name);
         if let Some(folder) = path.parent() {
-            std::fs::create_dir_all(folder).expect("a folder for it");
+            std::fs::create_dir_all(folder).expect("cannot create the parent directory");
         }
-        std::fs::write(&path, text).expect("a written file");
+        std::fs::write(&path, text).expect("cannot write the file");
         path
     }
 
@@ -81,8 +81,8 @@ impl Kperf {
     #[must_use]
     #[track_caller]
     pub fn json(&self, name: &str) -> Value {
-        let text = std::fs::read_to_string(self.path(name)).expect("a result file");
-        serde_json::from_str(&text).expect("JSON in the result file")
+        let text = std::fs::read_to_string(self.path(name)).expect("cannot read the result file");
+        serde_json::from_str(&text).expect("the result file is not valid JSON")
     }
 
     /// Builds a command that runs the binary in the test directory.
@@ -121,7 +121,9 @@ impl Kperf {
     #[track_caller]
     pub fn start_load(&self, arguments: &[&str]) -> Program {
         let mut program = self.start(arguments);
-        program.until_line("its first interval", |line| line.starts_with("load "));
+        program.until_line("the first progress interval", |line| {
+            line.starts_with("load ")
+        });
         program
     }
 
@@ -139,7 +141,7 @@ impl Kperf {
             .find(|word| word.starts_with("http"));
         SimServer {
             url: url
-                .unwrap_or_else(|| panic!("the simulator said: {line}"))
+                .unwrap_or_else(|| panic!("no URL in the simulator's output: {line}"))
                 .trim_end_matches(';')
                 .to_owned(),
             program,
@@ -154,18 +156,19 @@ impl Kperf {
         let listed = self
             .run(&["cleanup", "--list", "--kubeconfig", kubeconfig])
             .expect(0);
-        assert_eq!(listed.stdout, "", "left behind");
+        assert_eq!(listed.stdout, "", "found leftover objects");
         if let Some(run) = run {
             self.run(&["cleanup", "--run", run, "--kubeconfig", kubeconfig])
                 .expect(0)
-                .says(&["nothing of it is there"]);
+                .says(&["no leftover objects found"]);
         }
     }
 
     /// Copies the `kubevirt-density` example into the test directory, applying `edit` to the workload file.
     pub fn density(&self, change: impl Fn(String) -> String) -> PathBuf {
         let example = repository().join("examples/workloads/kubevirt-density");
-        let read = |path: &Path| std::fs::read_to_string(path).expect("a file of the example");
+        let read =
+            |path: &Path| std::fs::read_to_string(path).expect("cannot read the example file");
         self.write(
             "templates/vmi-ephemeral.yaml",
             &read(&example.join("templates/vmi-ephemeral.yaml")),
@@ -187,9 +190,9 @@ pub fn image(folder: &Path, under_test: &str) -> PathBuf {
         "#!/bin/sh\nexport KPERF_CACHE_DIR={}\nexec {under_test} \"$@\"\n",
         compiled().display(),
     );
-    std::fs::write(&program, script).expect("a program");
+    std::fs::write(&program, script).expect("cannot write the wrapper script");
     let may_run = std::fs::Permissions::from_mode(0o755);
-    std::fs::set_permissions(&program, may_run).expect("a program that runs");
+    std::fs::set_permissions(&program, may_run).expect("cannot make the wrapper script executable");
     program
 }
 

@@ -61,7 +61,7 @@ impl Promises {
         let mut broken = Vec::new();
         for (name, facts) in &self.0 {
             let Some(now) = today.0.get(name) else {
-                broken.push(format!("{name}: is gone"));
+                broken.push(format!("{name}: was removed"));
                 continue;
             };
             let is_kept = |fact: &&String| {
@@ -115,7 +115,7 @@ mod tests {
         assert!(broken(before, more).is_empty());
         assert!(broken("run --a; choice x", "run --a; any text").is_empty());
         for (now, says) in [
-            ("run\nrun --b", "run --a: is gone"),
+            ("run\nrun --b", "run --a: was removed"),
             (
                 "run\nrun --a; choice x; default 6\nrun --b",
                 "run --a: no longer `default 5`",

@@ -18,11 +18,15 @@ pub fn validate(report: &Value) {
 /// Asserts that a report conforms to the schema in the given file.
 #[track_caller]
 pub fn validate_by(schema: &Path, report: &Value) {
-    let schema = std::fs::read_to_string(schema).expect("the schema");
-    let schema: Value = serde_json::from_str(&schema).expect("a schema in JSON");
+    let schema = std::fs::read_to_string(schema).expect("cannot read the schema");
+    let schema: Value = serde_json::from_str(&schema).expect("the schema is not valid JSON");
     let (mut schemas, mut compiler) = (boon::Schemas::new(), boon::Compiler::new());
-    compiler.add_resource("report", schema).expect("a schema");
-    let index = compiler.compile("report", &mut schemas).expect("a schema");
+    compiler
+        .add_resource("report", schema)
+        .expect("cannot add the schema");
+    let index = compiler
+        .compile("report", &mut schemas)
+        .expect("cannot compile the schema");
     if let Err(error) = schemas.validate(report, index) {
         panic!("{error:#}");
     }

@@ -8,7 +8,7 @@ use crate::User;
 pub fn every_kind_by_its_defaults(user: &User<'_>) {
     user.types("data configmap add x")
         .expect(0)
-        .says(&["configmaps x: 10 are there, in namespace default"]);
+        .says(&["configmaps x: 10 present in namespace default"]);
     assert_eq!(
         user.types("data configmap list").expect(0).stdout,
         "NAME   SIZE   GROUP_SIZE   TOTAL\nx      100    10           10\n"
@@ -17,11 +17,11 @@ pub fn every_kind_by_its_defaults(user: &User<'_>) {
     user.types("data cm add x").expect(0);
     user.types("data cm add x --total 3")
         .expect(0)
-        .says(&["10 are there", "7 more than asked for"]);
+        .says(&["10 present", "7 more than requested"]);
     for words in ["add x", "delete x", "list"] {
         user.types(&format!("data cm {words} --namespace a/b"))
             .expect(2)
-            .says(&["cannot be a namespace"]);
+            .says(&["invalid namespace"]);
     }
     user.types("data cm add y --namespace fill --size 2000 --total 25 --group-size 10 --qps 500 --burst 100")
         .expect(0);
@@ -38,12 +38,12 @@ pub fn every_kind_by_its_defaults(user: &User<'_>) {
     assert_eq!(user.reads("data cm list"), json!([]));
     user.types("data cm delete x")
         .expect(0)
-        .says(&["nothing of it is in namespace default"]);
+        .says(&["not found in namespace default"]);
 
     // The namespace has no service account yet, and the pods' nodes do not exist.
     user.types("data pod add x --namespace pods --total 40 --size 2000")
         .expect(0)
-        .says(&["pods x: 40 are there, in namespace pods"]);
+        .says(&["pods x: 40 present in namespace pods"]);
     assert_eq!(
         user.reads("data pod list -n pods"),
         json!([{"name": "x", "namespace": "pods", "size": 2000, "groupSize": 30, "total": 40}])

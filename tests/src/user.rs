@@ -27,6 +27,6 @@ impl User<'_> {
     #[track_caller]
     pub fn reads(&self, words: &str) -> Value {
         let ran = self.types(&format!("{words} --output json")).expect(0);
-        serde_json::from_str(&ran.stdout).expect("JSON")
+        serde_json::from_str(&ran.stdout).expect("the command should print valid JSON")
     }
 }

@@ -8,7 +8,7 @@
 #![allow(
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a benchmark prints its numbers and has nobody to report an error to"
+    reason = "a benchmark prints its results and panics on errors"
 )]
 
 use std::{
@@ -33,7 +33,7 @@ static IN_USE: AtomicUsize = AtomicUsize::new(0);
 
 #[allow(
     unsafe_code,
-    reason = "an allocator is unsafe to be one; this only adds and passes on"
+    reason = "GlobalAlloc is an unsafe trait; this implementation only counts and delegates"
 )]
 unsafe impl GlobalAlloc for Counting {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
@@ -55,7 +55,7 @@ static ALLOCATOR: Counting = Counting;
 fn cpu() -> Duration {
     clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID)
         .map(Duration::from)
-        .expect("the clock of this thread")
+        .expect("cannot read the thread CPU clock")
 }
 
 fn condition(name: &str, status: &str) -> Value {
@@ -175,7 +175,7 @@ fn main() {
         ("pods", pods(), pod as fn(usize, usize, usize) -> Value),
         ("virtual machine instances", vmis(), vmi),
     ] {
-        let mut ledger = Ledger::new(&spec, &TrackOptions::default()).expect("spec");
+        let mut ledger = Ledger::new(&spec, &TrackOptions::default()).expect("invalid track spec");
         let before = IN_USE.load(Ordering::Relaxed);
         let (mut spent, mut bytes, mut events) = (Duration::ZERO, 0, 0);
         for (stage, kind) in ["ADDED", "MODIFIED", "MODIFIED", "DELETED"]
@@ -192,7 +192,7 @@ fn main() {
                     .collect();
                 let begin = cpu();
                 for line in &lines {
-                    ledger.event(line, 1).expect("an event");
+                    ledger.event(line, 1).expect("invalid watch event");
                 }
                 spent += cpu().saturating_sub(begin);
                 bytes += lines.iter().map(Vec::len).sum::<usize>();
@@ -205,7 +205,7 @@ fn main() {
         let us = spent.as_secs_f64() * 1e6 / events as f64;
         let per_object = heap as f64 / OBJECTS as f64;
         println!(
-            "{what}: {events} events of {} bytes, {OBJECTS} objects x 4 milestones: {us:.2} us CPU per event ({:.2} of the bar of {BAR_US_PER_EVENT} us, {:.0} MB/s), {per_object:.0} bytes per object ({:.2} of the bar of {BAR_BYTES_PER_OBJECT})",
+            "{what}: {events} events of {} bytes, {OBJECTS} objects x 4 milestones: {us:.2} us CPU per event ({:.2} of the budget of {BAR_US_PER_EVENT} us, {:.0} MB/s), {per_object:.0} bytes per object ({:.2} of the budget of {BAR_BYTES_PER_OBJECT})",
             bytes / events,
             us / BAR_US_PER_EVENT,
             bytes as f64 / 1e6 / spent.as_secs_f64(),

@@ -77,9 +77,13 @@ impl Cluster {
 
     /// Resolves a kind to its resource: `resolve_kind("apps/v1", "Deployment")`. Known kinds are cached; unknown kinds
     /// are queried on every call.
-    pub async fn kind(&self, api_version: &str, kind: &str) -> Result<Arc<Resource>, ApiFailure> {
+    pub async fn resolve_kind(
+        &self,
+        api_version: &str,
+        kind_name: &str,
+    ) -> Result<Arc<Resource>, ApiFailure> {
         self.discovery
-            .kind(&self.transport, api_version, kind)
+            .resolve_kind(&self.transport, api_version, kind_name)
             .await
     }
 

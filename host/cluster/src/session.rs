@@ -161,7 +161,7 @@ impl Session {
             match request.namespace {
                 Some(namespace) if self.leaving.lock().contains(namespace) => ApiFailure {
                     message: format!(
-                        "the run has deleted namespace {namespace:?}, so that it is no longer its own: {}",
+                        "the run deleted namespace {namespace:?} and no longer owns it: {}",
                         denied.message
                     ),
                     ..denied

@@ -10,7 +10,7 @@
 #![allow(
     clippy::expect_used,
     clippy::print_stdout,
-    reason = "a benchmark prints its numbers and has nobody to report an error to"
+    reason = "a benchmark prints its results and has no caller to return errors to"
 )]
 
 use std::{net::SocketAddr, sync::Arc, thread, time::Duration};
@@ -123,9 +123,9 @@ fn main() {
         raw: false,
         failures: false,
     };
-    let mut engine = Engine::connect(target, config).expect("server of this process");
+    let mut engine = Engine::connect(target, config).expect("connect to the in-process server");
     let open = PhasePlan {
-        name: "10 000/s".into(),
+        name: "open loop, 10,000 req/s".into(),
         pace: Pace::Open {
             rate_per_sec: 10_000.0,
         },
@@ -135,7 +135,7 @@ fn main() {
         max_retries: 0,
     };
     let closed = PhasePlan {
-        name: "closed, 10 x 10".into(),
+        name: "closed loop, 10 x 10".into(),
         pace: Pace::Closed,
         ..open.clone()
     };

@@ -5,7 +5,10 @@
 //! per report.
 //!
 //! Run: `cargo bench -p kperf-load --features criterion --bench record`.
-#![allow(missing_docs, reason = "the harness makes undocumented items")]
+#![allow(
+    missing_docs,
+    reason = "Criterion's macros generate undocumented items"
+)]
 
 use criterion::{Criterion, Throughput, criterion_group, criterion_main};
 use kperf_load::histogram::{TimeHistogram, TimeLog, decode, encode};
@@ -36,12 +39,12 @@ fn record(c: &mut Criterion) {
             service.record(black_box(value));
         }
     };
-    group.bench_function("write down two times, 4096 requests", |b| {
+    group.bench_function("record two latencies, 4096 requests", |b| {
         let mut logs = <[TimeLog; 2]>::default();
         b.iter(|| record(&mut logs));
         black_box(logs);
     });
-    group.bench_function("the same, and add them to histograms", |b| {
+    group.bench_function("record and flush to histograms", |b| {
         let mut logs = <[TimeLog; 2]>::default();
         let mut sums = <[TimeHistogram; 2]>::default();
         b.iter(|| {
@@ -66,7 +69,9 @@ fn record(c: &mut Criterion) {
         b.iter(|| encode(black_box(&whole)))
     });
     let file = encode(&whole);
-    c.bench_function("decode it", |b| b.iter(|| decode(black_box(&file)).is_ok()));
+    c.bench_function("decode V2 deflate", |b| {
+        b.iter(|| decode(black_box(&file)).is_ok())
+    });
 }
 
 criterion_group!(benches, record);

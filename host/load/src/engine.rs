@@ -100,13 +100,15 @@ impl Engine {
                 commands: Some(commands),
                 thread: Some(thread),
             });
-            sent.map_err(|_| failed(&"a shard ended at once"))?;
+            sent.map_err(|_| {
+                failed(&"a load generator thread exited immediately after it started")
+            })?;
         }
         drop(reply);
         for _ in 0..shards {
             let connected = replies
                 .recv()
-                .map_err(|_| failed(&"a shard ended while it connected"))??;
+                .map_err(|_| failed(&"a load generator thread exited while connecting"))??;
             let report = &mut engine.report;
             report
                 .connect_time
@@ -295,7 +297,7 @@ impl Drop for Engine {
             if let Some(thread) = shard.thread.take()
                 && thread.join().is_err()
             {
-                tracing::error!("a shard ended in a panic");
+                tracing::error!("a shard thread panicked");
             }
         }
     }
@@ -305,7 +307,7 @@ fn shard_died(shard: u32) -> SourceError {
     SourceError {
         code: "internal".to_owned(),
         message: format!(
-            "shard {shard} ended unexpectedly, which is a fault of kperf-host; what the others measured is kept"
+            "load generator thread {shard} exited unexpectedly, which is a bug in kperf-host; results of the other threads are preserved"
         ),
     }
 }
@@ -334,12 +336,14 @@ fn check(plan: &PhasePlan) -> Result<(), SourceError> {
         })
     };
     if plan.clients == 0 {
-        return invalid("there are no clients; at least one is needed");
+        return invalid("at least one client is required");
     }
     if let Pace::Open { rate_per_sec } = plan.pace
         && !(rate_per_sec.is_finite() && rate_per_sec > 0.0)
     {
-        return invalid("the rate must be a number above 0; use a closed loop for none");
+        return invalid(
+            "the rate must be a finite number greater than 0; use a closed loop for unlimited load",
+        );
     }
     Ok(())
 }

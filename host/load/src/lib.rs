@@ -60,7 +60,7 @@ mod tests {
                 .any(|found| found == word);
             assert!(
                 known,
-                "`{word}` is in none of the files that README.md names"
+                "`{word}` does not occur in any file that README.md references"
             );
         }
     }

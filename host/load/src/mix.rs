@@ -73,12 +73,12 @@ impl Mix {
         let tickets: Vec<u64> = tickets.collect();
         if tickets.last().is_none_or(|last| *last == 0) {
             return Err(invalid(
-                "no entry of the mix has shares; give at least one entry shares above 0",
+                "invalid request mix: at least one entry must have shares greater than 0",
             ));
         }
         if sources.len() > 1 && sources.iter().any(|(_, source)| source.owns_arrivals()) {
             return Err(invalid(
-                "a generator that owns its arrival times cannot be mixed with others; run it alone in its phase",
+                "a generator that provides its own arrival times cannot be mixed with other generators; run it in a separate phase",
             ));
         }
         let mut templates = Vec::new();

@@ -34,7 +34,7 @@ impl AllowList {
             bare(program)?;
             if PROGRAMS.contains(&program.as_str()) {
                 return Err(refused(format!(
-                    "`{program}` is allowed already, with the arguments that are safe"
+                    "`{program}` is already allowed, with a restricted set of options"
                 )));
             }
         }
@@ -56,7 +56,7 @@ impl AllowList {
                 // Without -D, netserver moves to another process group, where it could not be terminated.
                 needs(program, line.has(&["D"]), "-D")
             }
-            "netperf" => Err(refused("netperf is no server")),
+            "netperf" => Err(refused("netperf cannot be used as a server")),
             "qperf" => no_words(program, &read(program, &QPERF_SERVER, args)?),
             "fortio" => fortio_server(args),
             _ => self.further(program),
@@ -72,7 +72,7 @@ impl AllowList {
         }
         environment(command)?;
         match program {
-            "netserver" => Err(refused("netserver is no client")),
+            "netserver" => Err(refused("netserver cannot be used as a client")),
             "iperf3" => {
                 let line = read(program, &IPERF3_CLIENT, args)?;
                 no_words(program, &line)?;
@@ -85,7 +85,7 @@ impl AllowList {
                 one_host(program, hosts, server)?;
                 match tests.iter().find(|test| !QPERF_TESTS.contains(test)) {
                     None => Ok(()),
-                    Some(word) => Err(refused(format!("qperf: `{word}` is no allowed test"))),
+                    Some(word) => Err(refused(format!("qperf: test `{word}` is not allowed"))),
                 }
             }
             "fortio" => fortio_client(args, server),
@@ -102,7 +102,7 @@ impl AllowList {
             .chain(self.further.iter().map(String::as_str))
             .collect();
         Err(refused(format!(
-            "`{program}` is none of {}; a worker runs others only when it was started with --allow PROGRAM",
+            "program `{program}` is not allowed (allowed: {}); start the worker with --allow PROGRAM to permit it",
             known.join(", ")
         )))
     }
@@ -114,7 +114,9 @@ fn refused(message: impl Into<String>) -> ToolError {
 
 fn bare(program: &str) -> Result<(), ToolError> {
     if program.is_empty() || program.contains('/') {
-        return Err(refused(format!("`{program}` is not a bare name")));
+        return Err(refused(format!(
+            "invalid program name `{program}`: expected a name without a path"
+        )));
     }
     Ok(())
 }
@@ -127,7 +129,7 @@ fn environment(command: &Command) -> Result<(), ToolError> {
     match command.environment.iter().find(other) {
         None => Ok(()),
         Some((name, _)) => Err(refused(format!(
-            "{}: `{name}` may not be set in its environment",
+            "{}: environment variable `{name}` is not allowed",
             command.program
         ))),
     }
@@ -155,7 +157,7 @@ fn read<'a>(program: &str, grammar: &Grammar, args: &'a [String]) -> Result<Line
 fn no_words(program: &str, line: &Line<'_>) -> Result<(), ToolError> {
     match line.words.first() {
         None => Ok(()),
-        Some(word) => Err(refused(format!("{program}: `{word}` is no option"))),
+        Some(word) => Err(refused(format!("{program}: unexpected argument `{word}`"))),
     }
 }
 
@@ -163,18 +165,20 @@ fn needs(program: &str, has: bool, option: &str) -> Result<(), ToolError> {
     if has {
         return Ok(());
     }
-    Err(refused(format!("{program} is not run without {option}")))
+    Err(refused(format!("{program}: option {option} is required")))
 }
 
 /// Checks that the server is the only host. Given two hosts, some programs use the last and others use both.
 fn one_host(program: &str, hosts: &[&str], server: &str) -> Result<(), ToolError> {
     match hosts {
         [host] if *host == server => Ok(()),
-        [] => Err(refused(format!("{program} is not run against {server}"))),
-        [host] => Err(refused(format!(
-            "{program}: `{host}` is not the server {server}"
+        [] => Err(refused(format!(
+            "{program}: the command must name the server {server}"
         ))),
-        _ => Err(refused(format!("{program}: more than one host"))),
+        [host] => Err(refused(format!(
+            "{program}: host `{host}` is not the server {server}"
+        ))),
+        _ => Err(refused(format!("{program}: only one host is allowed"))),
     }
 }
 
@@ -198,7 +202,7 @@ fn netperf(args: &[String], server: &str) -> Result<(), ToolError> {
         let name = name.to_ascii_uppercase();
         let known = ["TCP_", "UDP_", "SCTP_"];
         if name != "OMNI" && !known.iter().any(|prefix| name.starts_with(prefix)) {
-            return Err(refused(format!("netperf: `{name}` is no allowed test")));
+            return Err(refused(format!("netperf: test `{name}` is not allowed")));
         }
     }
     let line = read(program, &NETPERF_TEST, test.get(1..).unwrap_or_default())?;
@@ -215,7 +219,7 @@ fn netperf(args: &[String], server: &str) -> Result<(), ToolError> {
     {
         None => Ok(()),
         Some(file) => Err(refused(format!(
-            "netperf: `{file}` is no list of selectors"
+            "netperf: `{file}` is not a list of output selectors"
         ))),
     }
 }
@@ -239,7 +243,9 @@ fn fortio_server(args: &[String]) -> Result<(), ToolError> {
         .filter(|(name, _)| name.ends_with("-port"));
     for (name, port) in ports {
         if !is_port(port) {
-            return Err(refused(format!("fortio: `{port}` is no port for -{name}")));
+            return Err(refused(format!(
+                "fortio: invalid port `{port}` for -{name}"
+            )));
         }
     }
     Ok(())
@@ -249,9 +255,11 @@ fn fortio_client(args: &[String], server: &str) -> Result<(), ToolError> {
     let (_, args) = subcommand(args, &["load"])?;
     let line = read("fortio", &FORTIO_CLIENT, args)?;
     if let Some(file) = line.of(&["json"]).into_iter().find(|file| *file != "-") {
-        return Err(refused(format!("fortio: `{file}` names a file")));
+        return Err(refused(format!(
+            "fortio: -json must be `-` (stdout), not the file `{file}`"
+        )));
     }
-    url(line.words.first().copied().unwrap_or_default(), server)
+    check_url(line.words.first().copied().unwrap_or_default(), server)
 }
 
 fn subcommand<'a>(
@@ -261,7 +269,7 @@ fn subcommand<'a>(
     match args.split_first() {
         Some((first, rest)) if known.contains(&first.as_str()) => Ok((first, rest)),
         first => Err(refused(format!(
-            "fortio: `{}` is not {}",
+            "fortio: subcommand `{}` is not allowed: expected {}",
             first.map_or("", |(first, _)| first),
             known.join(" or ")
         ))),
@@ -269,8 +277,12 @@ fn subcommand<'a>(
 }
 
 /// Checks that a URL refers to the server.
-fn url(url: &str, server: &str) -> Result<(), ToolError> {
-    let refused = || refused(format!("fortio: `{url}` is no URL of the server {server}"));
+fn check_url(url: &str, server: &str) -> Result<(), ToolError> {
+    let refused = || {
+        refused(format!(
+            "fortio: `{url}` is not an http:// or tcp:// URL of the server {server}"
+        ))
+    };
     let rest = url
         .strip_prefix("tcp://")
         .or_else(|| url.strip_prefix("http://"))

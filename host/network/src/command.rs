@@ -178,9 +178,9 @@ impl Ended {
     /// a generic exit message after it.
     pub(crate) fn sentence(&self) -> String {
         let how = match (&*self.signal, self.exit_code) {
-            ("", Some(code)) => format!("it exited with {code}"),
-            ("", None) => "it is not known how it ended".to_owned(),
-            (signal, _) => format!("it was ended by {signal}"),
+            ("", Some(code)) => format!("exited with code {code}"),
+            ("", None) => "exit status unknown".to_owned(),
+            (signal, _) => format!("terminated by {signal}"),
         };
         let last = [&self.stderr, &self.stdout].into_iter().find_map(|stream| {
             let text = String::from_utf8_lossy(stream);
@@ -216,13 +216,10 @@ fn not_started(program: &str, error: &io::Error) -> ToolError {
     if error.kind() == io::ErrorKind::NotFound {
         return ToolError::new(
             "not_installed",
-            format!("{program} is not in the worker's PATH; install it there"),
+            format!("{program} not found in the worker's PATH; install it on the worker"),
         );
     }
-    ToolError::new(
-        "not_started",
-        format!("{program} cannot be started: {error}"),
-    )
+    ToolError::new("not_started", format!("cannot start {program}: {error}"))
 }
 
 /// A process group, killed when dropped.

@@ -12,8 +12,8 @@ pub enum NetworkError {
     #[error("{path}: {reason}")]
     File { path: PathBuf, reason: String },
     #[error(
-        "{registered} of {expected} workers registered within {limit} of {seconds} s; a network benchmark needs at \
-         least 2 (see the logs of the workers)"
+        "only {registered} of {expected} workers registered within {limit} of {seconds} s; a network benchmark needs at \
+         least 2 (check the worker logs)"
     )]
     TooFewWorkers {
         registered: usize,
@@ -23,21 +23,21 @@ pub enum NetworkError {
     },
     #[error("{0}")]
     NothingToMeasure(String),
-    #[error("stopped before there were enough workers")]
+    #[error("stopped before enough workers had registered")]
     Stopped,
-    #[error("lost the orchestrator at {address}: {reason}")]
+    #[error("lost the connection to the orchestrator at {address}: {reason}")]
     LostOrchestrator { address: String, reason: String },
-    #[error("no orchestrator at {address} within {seconds} s: {reason}")]
+    #[error("cannot reach the orchestrator at {address} within {seconds} s: {reason}")]
     NoOrchestrator {
         address: String,
         seconds: u64,
         reason: String,
     },
-    #[error("the orchestrator at {address} does not take this worker: {reason}")]
+    #[error("the orchestrator at {address} rejected this worker: {reason}")]
     Refused { address: String, reason: String },
-    #[error("the worker was not told to end within its deadline of {seconds} s")]
+    #[error("the worker exceeded its deadline of {seconds} s without receiving a shutdown order")]
     Deadline { seconds: u64 },
-    #[error("worker {name} ended before the first task ({how}); see what it wrote")]
+    #[error("worker {name} exited before the first task ({how}); check its output")]
     WorkerEnded { name: String, how: String },
     #[error("cannot start worker {name}: {source}")]
     Start { name: String, source: io::Error },

@@ -87,11 +87,11 @@ impl Orchestrator for Service {
         &self,
         request: Request<Streaming<proto::Report>>,
     ) -> Result<Response<Self::WorkStream>, Status> {
-        let over = || Status::unavailable("the run is over");
+        let over = || Status::unavailable("the run has ended");
         let mut reports = request.into_inner();
         let first = timeout(REGISTRATION, reports.message())
             .await
-            .map_err(|_| Status::deadline_exceeded("no registration came"))??;
+            .map_err(|_| Status::deadline_exceeded("timed out waiting for the registration"))??;
         let Some(Report::Registration(registration)) = first.and_then(|first| first.report) else {
             return Err(Status::invalid_argument(
                 "the first report is not a registration",

@@ -62,12 +62,11 @@ impl RunIdentity {
     fn difference(&self, other: &Self) -> String {
         let plan = self.plans.iter().find(|plan| !other.plans.contains(plan));
         format!(
-            "it is of another run ({}, {} variants, {} samples, {} workers; {}{}); choose another directory or remove \
-             the file",
+            "the journal belongs to another run ({}, {}, {}, {}; {}{}); choose another directory or remove the file",
             self.benchmark,
-            self.variants.len(),
-            self.samples,
-            self.workers,
+            kperf_text::count(self.variants.len(), "variant"),
+            kperf_text::count(self.samples, "sample"),
+            kperf_text::count(self.workers, "worker"),
             self.selection,
             plan.map(|plan| format!("; `{plan}`")).unwrap_or_default(),
         )
@@ -98,7 +97,7 @@ fn locked(path: &Path) -> Result<(File, Vec<u8>), NetworkError> {
     file.try_lock().map_err(|error| match error {
         std::fs::TryLockError::WouldBlock => NetworkError::file(
             path,
-            "another orchestrator is writing it; stop that one or choose another directory",
+            "locked by another orchestrator; stop that orchestrator or choose another directory",
         ),
         std::fs::TryLockError::Error(error) => failed(error),
     })?;
@@ -147,7 +146,7 @@ impl Journal {
         {
             let line = serde_json::from_slice(line).map_err(|error| {
                 let message = format!(
-                    "line {} is no line of a journal ({error}); remove the file to begin anew",
+                    "line {} is not a valid journal entry ({error}); remove the file to start a new run",
                     number + 1
                 );
                 NetworkError::file(&path, message)

@@ -107,7 +107,7 @@ pub async fn run(
     };
     // A failure to delete the certificates is harmless, and no reason to discard the results.
     if let Err(error) = folder.close() {
-        warn!("certificates: {error}");
+        warn!("cannot delete the temporary certificates: {error}");
     }
     // On an error, the worker processes are dropped here, which kills them.
     let run = result?;
@@ -126,7 +126,7 @@ pub async fn run(
             Some(Ok(status)) => warn!(worker = name, "{status}"),
             Some(Err(error)) => warn!(worker = name, "{error}"),
             None => {
-                warn!(worker = name, "does not end, so it is killed");
+                warn!(worker = name, "worker did not exit; killing it");
                 // A PID is not reused until the process has been reaped.
                 let _ = child.kill().await;
             }
@@ -162,7 +162,7 @@ async fn first_end(workers: &mut [(String, Child)]) -> (String, ExitStatus) {
 pub fn workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, NetworkError> {
     if count > MOST_WORKERS {
         return Err(NetworkError::Options(format!(
-            "{count} workers; on one machine there are at most {MOST_WORKERS}"
+            "{count} workers exceeds the limit of {MOST_WORKERS} on one machine"
         )));
     }
     let known = [LOOPBACK, LOOPBACK6];
@@ -172,14 +172,14 @@ pub fn workers(count: usize, selection: &Selection) -> Result<Vec<WorkerInfo>, N
         .find(|path| !known.contains(&&***path))
     {
         return Err(NetworkError::NothingToMeasure(format!(
-            "no worker has the path `{path}`: on this machine there are {}",
+            "no worker has the path `{path}`: a local run supports {}",
             known.join(" and ")
         )));
     }
     let by_six = selection.paths.iter().any(|path| path == LOOPBACK6);
     if by_six && let Err(error) = TcpListener::bind((Ipv6Addr::LOCALHOST, 0)) {
         return Err(NetworkError::NothingToMeasure(format!(
-            "the path `{LOOPBACK6}` is not there: this machine has no ::1 ({error})"
+            "the path `{LOOPBACK6}` is not available: cannot bind to ::1 on this machine ({error})"
         )));
     }
     let paths = |number| {

@@ -263,7 +263,7 @@ fn serve(
     Ok(Serving(tokio::spawn(async move {
         let incoming = TcpListenerStream::new(listener);
         if let Err(error) = server.serve_with_incoming(service, incoming).await {
-            tracing::error!("the orchestrator serves no more: {error}");
+            tracing::error!("the orchestrator's gRPC server failed: {error}");
         }
     })))
 }
@@ -329,7 +329,7 @@ impl Run {
         if let Some(workers) = &resumed {
             info!(
                 done = self.journal.ended.len(),
-                "goes on with a run that was interrupted"
+                "resuming an interrupted run"
             );
             self.roster.resume(workers.clone());
             if is_complete(&self.identity, &self.journal) {
@@ -406,9 +406,12 @@ impl Run {
             let error = match self.end {
                 RunEnd::Complete => ToolError::new(
                     "worker_lost",
-                    format!("{} was lost and did not come back", self.absent_of(&key)),
+                    format!(
+                        "{} disconnected and did not reconnect",
+                        self.absent_of(&key)
+                    ),
                 ),
-                RunEnd::Deadline => ToolError::new("cancelled", "the total time was over"),
+                RunEnd::Deadline => ToolError::new("cancelled", "the run exceeded its deadline"),
                 RunEnd::Stopped => ToolError::new("cancelled", "the run was stopped"),
             };
             let mut record = TaskRecord::pending(key);
@@ -478,7 +481,7 @@ impl Run {
             }
             Some(Event::Left { connection }) => {
                 if let Some(worker) = self.roster.left(connection) {
-                    warn!(worker, "lost");
+                    warn!(worker, "worker disconnected");
                     (self.options.progress)(Progress::Lost { worker: &worker });
                 }
                 Wake::Roster

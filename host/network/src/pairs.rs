@@ -79,7 +79,7 @@ impl FromStr for Placement {
         all.find(|placement| placement.word() == word)
             .ok_or_else(|| {
                 let words = Self::ALL.map(Self::word).join(", ");
-                format!("`{word}` is none of {words}")
+                format!("unknown placement `{word}`: expected one of {words}")
             })
     }
 }
@@ -175,16 +175,16 @@ impl Selection {
                 .into_iter()
                 .map(|kind| (count(pairs(), Some(kind)), kind.word()))
                 .collect();
-            kinds.push((count(pairs(), None), "of unknown nodes"));
+            kinds.push((count(pairs(), None), "on unknown nodes"));
             let kinds: Vec<_> = kinds
                 .into_iter()
                 .filter(|(count, _)| *count > 0)
                 .map(|(count, kind)| format!("{count} {kind}"))
                 .collect();
             return Some(format!(
-                "no pair of workers is left to measure: {self}; the {} ordered pairs of {} workers are {}",
+                "no pair of workers matches the selection ({self}); the {} ordered pairs of {} are: {}",
                 pairs().count(),
-                workers.len(),
+                kperf_text::count(workers.len(), "worker"),
                 if kinds.is_empty() {
                     "none".to_owned()
                 } else {
@@ -204,7 +204,7 @@ impl Selection {
                 format!("; for example {}, {}", of_ends(client), of_ends(server))
             });
             return Some(format!(
-                "no path is left to measure: none of the {} pairs has {} at both ends{}",
+                "no path to measure: no selected pair ({} in total) has {} at both ends{}",
                 admitted.len(),
                 if self.paths.is_empty() {
                     "the same path".to_owned()
@@ -234,11 +234,13 @@ fn unknown(what: &str, asked: &[String], known: &[&String]) -> Option<String> {
     known.dedup();
     known.retain(|name| !name.is_empty());
     let there_are = if known.is_empty() {
-        "none is known".to_owned()
+        "none available".to_owned()
     } else {
-        format!("there are {}", known.join(", "))
+        format!("available: {}", known.join(", "))
     };
-    Some(format!("no worker has the {what} `{missing}`: {there_are}"))
+    Some(format!(
+        "no worker has the {what} `{missing}` ({there_are})"
+    ))
 }
 
 impl fmt::Display for Selection {
@@ -259,9 +261,9 @@ impl fmt::Display for Selection {
             }
         }
         if words.is_empty() {
-            return f.write_str("everything is chosen");
+            return f.write_str("all pairs and paths");
         }
-        write!(f, "chosen are {}", words.join("; "))
+        write!(f, "selected {}", words.join("; "))
     }
 }
 

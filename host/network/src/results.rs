@@ -167,7 +167,7 @@ impl ResultsFile {
         let text = file::read(path, Kind::NETWORK_RESULTS)
             .map_err(|error| NetworkError::file(path, error.problem))?;
         serde_json::from_str(&text)
-            .map_err(|error| NetworkError::file(path, format!("no results file: {error}")))
+            .map_err(|error| NetworkError::file(path, format!("invalid results file: {error}")))
     }
 
     pub fn to_bytes(&self) -> Vec<u8> {

@@ -91,7 +91,7 @@ impl Roster {
         let name = joining.info.name.clone();
         let result = self.admit(&joining.info);
         if let Err(status) = &result {
-            warn!(worker = name, "refused: {}", status.message());
+            warn!(worker = name, "registration rejected: {}", status.message());
         } else {
             info!(worker = name, "registered");
             let welcome = Order {
@@ -126,7 +126,7 @@ impl Roster {
             ))),
             Some(member) if paths(&member.info) != paths(info) && !self.open => {
                 Err(Status::failed_precondition(format!(
-                    "{} was registered with other paths",
+                    "{} was previously registered with different paths",
                     info.name
                 )))
             }
@@ -137,7 +137,7 @@ impl Roster {
             ))),
             // Only connected workers count here: the others disconnected before the run started.
             None if self.connected() >= self.expected => Err(Status::failed_precondition(format!(
-                "there are {} workers already",
+                "all {} workers have already registered",
                 self.expected
             ))),
             None => Ok(()),
@@ -158,7 +158,10 @@ impl Roster {
     /// Closes the connection of an unresponsive worker.
     pub(crate) fn expel(&mut self, name: &str) {
         if let Some(member) = self.members.iter_mut().find(|m| m.info.name == name) {
-            warn!(worker = name, "does not answer, its connection is closed");
+            warn!(
+                worker = name,
+                "worker is not responding; closing its connection"
+            );
             member.connection = None;
         }
     }

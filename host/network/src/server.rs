@@ -41,7 +41,8 @@ impl Ready {
             _ => None,
         };
         known.ok_or_else(|| {
-            let message = format!("`{text}` is neither connect:PORT nor line:TEXT");
+            let message =
+                format!("invalid readiness check `{text}`: expected connect:PORT or line:TEXT");
             ToolError::new("plan", message)
         })
     }
@@ -68,7 +69,7 @@ pub(crate) async fn start(
         && connects(&start.host, port).await
     {
         return Err(failed(format!(
-            "port {port} of {} is taken: another {program} or another program listens there; end it first",
+            "port {port} on {} is already in use by another {program} or a different program; stop that process first",
             start.host
         )));
     }
@@ -76,16 +77,16 @@ pub(crate) async fn start(
     let readiness = readiness(&process, start);
     let why = tokio::select! {
         biased;
-        () = process.exited() => "it ended before it was ready",
+        () = process.exited() => "exited before it was ready",
         ready = timeout(start.limit, readiness) => match ready {
             Ok(()) => return Ok(process),
-            Err(_) => "it was not ready in time",
+            Err(_) => "was not ready in time",
         },
-        _ = stop => "it was stopped before it was ready",
+        _ = stop => "was stopped before it was ready",
     };
     let ended = process.finish(None, std::future::ready(())).await;
     Err(failed(format!(
-        "server {program}: {why}; {}",
+        "server {program} {why}; {}",
         ended.sentence()
     )))
 }

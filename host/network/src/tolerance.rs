@@ -37,7 +37,7 @@ pub struct Tolerance {
 /// An error parsing a tolerance.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{text}`: {reason}; write PATH [METRIC] within N% of PATH, for example `pod within 10% of host`"
+    "invalid tolerance `{text}`: {reason}; expected PATH [METRIC] within N% of PATH, for example `pod within 10% of host`"
 )]
 pub struct ToleranceError {
     pub text: String,
@@ -64,16 +64,16 @@ impl FromStr for Tolerance {
             _ if !words.contains(&"of") => {
                 return Err(error("the word `of` is missing".to_owned()));
             }
-            _ => return Err(error("it is not of this form".to_owned())),
+            _ => return Err(error("unexpected syntax".to_owned())),
         };
         let number = percent
             .strip_suffix('%')
-            .ok_or_else(|| error(format!("`{percent}` is no percentage, such as 10%")))?;
+            .ok_or_else(|| error(format!("`{percent}` is not a percentage such as 10%")))?;
         let ratio = number
             .parse::<f64>()
             .ok()
             .filter(|number| number.is_finite() && *number >= 0.0)
-            .ok_or_else(|| error(format!("`{number}` is no number from 0 up")))?
+            .ok_or_else(|| error(format!("`{number}` is not a non-negative number")))?
             / 100.0;
         if path == reference {
             return Err(error(format!("`{path}` is compared with itself")));
@@ -184,7 +184,7 @@ impl Tolerance {
         let unmeasured: Vec<_> = [(&self.path, judged), (&self.reference, reference)]
             .into_iter()
             .filter(|(_, places)| places.is_empty())
-            .map(|(path, _)| format!("nothing was measured by {path}"))
+            .map(|(path, _)| format!("nothing was measured on path {path}"))
             .collect();
         if !unmeasured.is_empty() {
             return vec![self.not_measured(run, ("", "", ""), unmeasured.join(", and "))];
@@ -225,7 +225,7 @@ impl Tolerance {
         // With a tolerance of 100 % or more, every result would pass.
         if more && self.ratio >= 1.0 {
             let reason = format!(
-                "of {metric} more is better, so it cannot be worse by 100 % or more; choose less"
+                "higher is better for {metric}, so it cannot be worse by 100 % or more; use a smaller tolerance"
             );
             return self.not_measured(run, place, reason);
         }
@@ -326,10 +326,10 @@ fn samples<'a>(
     metric: &str,
 ) -> Result<Samples<'a>, String> {
     let Some(tasks) = tasks else {
-        return Err(format!("not measured by {path}"));
+        return Err(format!("not measured on path {path}"));
     };
     if metric.is_empty() {
-        return Err("no metric is named, and the tool's main metric is not known".to_owned());
+        return Err("no metric is specified, and the tool's main metric is unknown".to_owned());
     }
     let readings: Vec<_> = tasks
         .iter()
@@ -341,8 +341,8 @@ fn samples<'a>(
             unit: &first.unit,
             values: readings.iter().map(|reading| reading.value).collect(),
         }),
-        (None, Some(error)) => Err(format!("by {path}: {}: {}", error.class, error.message)),
-        (None, None) => Err(format!("by {path} the tool reports no {metric}")),
+        (None, Some(error)) => Err(format!("path {path}: {}: {}", error.class, error.message)),
+        (None, None) => Err(format!("the tool reports no {metric} on path {path}")),
     }
 }
 

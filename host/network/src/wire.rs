@@ -86,7 +86,9 @@ impl TryFrom<proto::Registration> for WorkerInfo {
             .chain(paths.clone())
             .any(|word| word.len() > WORD_BYTES || word.chars().any(char::is_control))
         {
-            return Err("a name is too long, or has control characters".to_owned());
+            return Err(
+                "a name in the registration is too long or contains control characters".to_owned(),
+            );
         }
         if info.name.is_empty() {
             return Err("the worker has no name".to_owned());

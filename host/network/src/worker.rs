@@ -107,7 +107,7 @@ async fn work(options: &WorkerOptions) -> Result<(), NetworkError> {
                     return Err(NetworkError::LostOrchestrator { address, reason });
                 }
                 Stay::Lost(reason) => {
-                    warn!("lost the orchestrator: {reason}");
+                    warn!("lost the connection to the orchestrator: {reason}");
                     looking_since = Instant::now();
                     reason
                 }
@@ -116,7 +116,7 @@ async fn work(options: &WorkerOptions) -> Result<(), NetworkError> {
                 return Err(NetworkError::Refused { address, reason });
             }
             Ok(Err(NotJoined::Yet(reason))) => reason,
-            Err(_) => "it does not answer".to_owned(),
+            Err(_) => "connection timed out".to_owned(),
         };
         if looking_since.elapsed() >= options.timeout {
             return Err(NetworkError::NoOrchestrator {
@@ -282,12 +282,12 @@ async fn stay(
     loop {
         let order = match orders.message().await {
             Ok(Some(order)) => order.order,
-            Ok(None) => return Stay::Lost("it closed the connection".to_owned()),
+            Ok(None) => return Stay::Lost("connection closed by the orchestrator".to_owned()),
             Err(status) => return Stay::Lost(reason(&status)),
         };
         match order {
             // Sent by a newer version of the orchestrator.
-            None => warn!("got an order that this version does not know"),
+            None => warn!("ignoring an order that this version does not support"),
             Some(order::Order::Welcome(welcome)) => {
                 info!(benchmark = welcome.benchmark, "joined");
             }
@@ -314,12 +314,12 @@ async fn stay(
                         let was_ready = server.is_ready.load(Ordering::Acquire);
                         server.job.end().await;
                         if was_ready {
-                            "as ordered"
+                            "stopped on request"
                         } else {
-                            "it had ended"
+                            "had already exited"
                         }
                     }
-                    None => "none ran",
+                    None => "no server was running",
                 };
                 send(&reports, server_ended(order.task, how, true)).await;
             }

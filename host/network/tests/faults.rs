@@ -121,7 +121,7 @@ async fn a_server_that_does_not_start_and_one_that_is_never_ready() {
         let error = task.error.as_ref().unwrap();
         assert_eq!(error.class, "server_failed");
         let words = match &*task.key.server {
-            "worker-1" => "exited with 9: no port",
+            "worker-1" => "exited with code 9: no port",
             _ => "not ready in time",
         };
         assert!(error.message.contains(words), "{error:?}");
@@ -229,7 +229,7 @@ async fn with_processes(
         orchestrator.run(scripts.variants(), pending()),
     )
     .await
-    .expect("the run hangs")
+    .expect("the run timed out")
     .unwrap();
     faults.await.unwrap();
     result
@@ -375,7 +375,7 @@ async fn an_orchestrator_killed_and_started_again() {
     for worker in workers {
         timeout(cluster::NOT_HANGING, worker)
             .await
-            .expect("the run hangs")
+            .expect("the run timed out")
             .unwrap()
             .unwrap();
     }
@@ -443,7 +443,7 @@ async fn a_worker_without_the_right_certificate() {
         let options = worker_options(&wrong, port, 1);
         let error = timeout(cluster::NOT_HANGING, worker::run(options, pending()))
             .await
-            .expect("the worker hangs")
+            .expect("the worker timed out")
             .unwrap_err();
         assert!(matches!(error, NetworkError::Refused { .. }), "{error}");
     }
@@ -462,7 +462,7 @@ async fn a_worker_without_the_right_certificate() {
     }
     let result = timeout(cluster::NOT_HANGING, run)
         .await
-        .expect("the run hangs")
+        .expect("the run timed out")
         .unwrap()
         .unwrap();
     assert_eq!(states(&result), ["done"; 2]);

@@ -45,7 +45,7 @@ fn stages() -> Vec<Stage> {
             stages.last_mut().unwrap().instructions.push(instruction);
         }
     }
-    assert!(whole.is_empty(), "a line that goes on: {whole}");
+    assert!(whole.is_empty(), "unterminated line continuation: {whole}");
     stages
 }
 
@@ -100,7 +100,7 @@ fn the_worker_has_every_program_it_may_run() {
         let made = stage(name).instructions.join("\n");
         let installed = made.contains(&format!("/out/{program}"))
             || made.contains("GOBIN=/out") && made.contains(&format!("/{program}@"));
-        assert!(installed, "{program} of {name}: {made}");
+        assert!(installed, "stage {name} does not build {program}: {made}");
     }
 }
 

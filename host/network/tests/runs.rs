@@ -307,7 +307,7 @@ async fn a_complete_run_on_this_machine_starts_nobody() {
     let again = local::run(
         options(directory.path(), 2),
         scripts.variants(),
-        |launch| panic!("{} is started", launch.info.name),
+        |launch| panic!("{} must not be started", launch.info.name),
         pending(),
     )
     .await
@@ -359,7 +359,7 @@ async fn at_its_deadline_a_run_ends_what_it_does() {
         assert_eq!(states(&result), ["cancelled"; 2]);
         return;
     }
-    panic!("two workers did not come within a minute");
+    panic!("two workers did not register within a minute");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -442,7 +442,7 @@ async fn a_run_in_a_folder_that_is_taken_leaves_no_trace() {
     let error = local::run(
         options(directory.path(), 2),
         variants(),
-        |launch| panic!("{} is started", launch.info.name),
+        |launch| panic!("{} must not be started", launch.info.name),
         pending(),
     )
     .await

@@ -34,7 +34,7 @@ pub(crate) async fn create_all(
                 None => break,
                 Some(Ok(result)) => result?,
                 // A task can only fail by panicking.
-                Some(Err(error)) => tracing::error!(%error, "an object was lost"),
+                Some(Err(error)) => tracing::error!(%error, "task that creates an object panicked"),
             }
         }
     }
@@ -52,13 +52,15 @@ fn stage(object: &Value) -> u8 {
 
 pub(crate) async fn create_one(session: &Session, object: &Value) -> Result<(), LaunchError> {
     let what = format!(
-        "creating {} {}",
+        "cannot create {} {}",
         text_of(&object["kind"]),
         text_of(&object["metadata"]["name"])
     );
     match session.create(&object.to_string()).await {
         Err(failure) if failure.code == Code::NoSuchKind && object["kind"] == "FlowSchema" => {
-            tracing::warn!("no priority for the runners' requests: {failure}");
+            tracing::warn!(
+                "cannot create the FlowSchema, so the runners' requests get no dedicated APF priority: {failure}"
+            );
             Ok(())
         }
         result => result.map(drop).map_err(LaunchError::api(what)),

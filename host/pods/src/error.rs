@@ -15,7 +15,7 @@ pub enum LaunchError {
     #[error(transparent)]
     Bundle(#[from] BundleError),
     #[error(
-        "rights are missing for {what}: {}; have an administrator grant them, or use other credentials",
+        "missing RBAC permissions for {what}: {}; ask an administrator to grant them, or use other credentials",
         .missing.join(", ")
     )]
     Rights {
@@ -23,12 +23,12 @@ pub enum LaunchError {
         missing: Vec<String>,
     },
     #[error(
-        "there is no service account {account} in {namespace}, so no pod of the group could be made; create it, or leave \
-         out `serviceAccount` for an account of the group's own"
+        "service account {account} not found in namespace {namespace}, so the group's pods cannot be created; create it, \
+         or omit `serviceAccount` to have one created for the group"
     )]
     NoAccount { account: String, namespace: String },
     #[error(
-        "there is a runner group {name} in {namespace} already; `rg delete {}` removes it, or give this one another name",
+        "runner group {name} already exists in namespace {namespace}; delete it with `rg delete {}`, or choose another name",
         kperf_text::word(name)
     )]
     Exists { name: String, namespace: String },
@@ -36,11 +36,11 @@ pub enum LaunchError {
     Nodes(String),
     #[error("{what}: {failure}")]
     Api { what: String, failure: ApiFailure },
-    #[error("pods do not run: {}", .0.join("; "))]
+    #[error("pods are not running: {}", .0.join("; "))]
     Pods(Vec<String>),
     #[error(transparent)]
     Store(#[from] StoreError),
-    #[error("{what} is not finished in time: {last}")]
+    #[error("{what} did not finish in time: {last}")]
     TimedOut { what: String, last: String },
     #[error("stopped")]
     Stopped,

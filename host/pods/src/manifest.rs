@@ -134,7 +134,7 @@ impl Pod<'_> {
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} cannot be the name of a namespace: 1 to 63 lower-case letters, digits and '-', with a letter or digit at both ends"
+    "invalid namespace name {0:?}: use 1 to 63 lower-case letters, digits and '-', starting and ending with a letter or digit"
 )]
 pub struct NamespaceError(pub(crate) String);
 

@@ -31,7 +31,7 @@ pub(crate) async fn check(
     let mut missing = Vec::new();
     for (rights, namespace) in places {
         let of_place = rights::missing(cluster, rights, namespace).await;
-        missing.extend(of_place.map_err(LaunchError::api("asking which rights there are"))?);
+        missing.extend(of_place.map_err(LaunchError::api("cannot check RBAC permissions"))?);
     }
     if missing.is_empty() {
         Ok(())

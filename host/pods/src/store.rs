@@ -77,7 +77,7 @@ pub(crate) enum Proposed {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DeliverError {
     #[error(
-        "it has {bytes} bytes when compressed, which is {parts} parts, and there is room for {room}"
+        "the compressed report is {bytes} bytes and needs {parts} parts, which exceeds the limit of {room}"
     )]
     TooLarge {
         bytes: usize,
@@ -96,7 +96,7 @@ pub enum Place {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0:?} says not where to leave word; write kube:NAMESPACE/GROUP or dir:PATH")]
+#[error("invalid store location {0:?}: expected kube:NAMESPACE/GROUP or dir:PATH")]
 pub struct ParseStoreError(String);
 
 impl FromStr for Place {
@@ -228,9 +228,7 @@ impl Store {
             };
             match delivered {
                 Err(error) if tries < DELIVERY.0 && !error.is_of_one => {
-                    tracing::warn!(
-                        "what there is to report could not be left, trying again: {error}"
-                    );
+                    tracing::warn!("cannot store the status and report, retrying: {error}");
                     tries += 1;
                     tokio::time::sleep(DELIVERY.1).await;
                 }
@@ -250,8 +248,12 @@ impl Store {
             Self::Cluster(store) => store.packed(runner, mail.parts, first_part).await?,
             Self::Directory(store) => store.packed(runner, mail.parts)?,
         };
-        parcel::unpack(&packed, mail.bytes, &mail.sha256)
-            .map_err(|error| StoreError::of_one(format!("the report of runner {runner}"), error))
+        parcel::unpack(&packed, mail.bytes, &mail.sha256).map_err(|error| {
+            StoreError::of_one(
+                format!("cannot unpack the report of runner {runner}"),
+                error,
+            )
+        })
     }
 
     /// Returns how far this machine's clock is ahead of the API server's, in milliseconds, accurate to about half a

@@ -96,7 +96,7 @@ async fn a_namespace_of_somebody_else_stays() {
     let launched = launch(&cluster, &spec, &Stop::new(), &|_| {}).await;
     let error = launched.outcome.unwrap_err().to_string();
     assert!(
-        error.starts_with("creating Namespace net-taken: "),
+        error.starts_with("cannot create Namespace net-taken: "),
         "{error}"
     );
     assert!(
@@ -176,12 +176,15 @@ fn accounts_may_do_what_they_need_and_nothing_else() {
         {
             let (verb, group, resource, name) = case;
             // New roles take effect with a short delay.
-            eventually(&format!("{account} is told {expected}"), || {
-                let answer = may(&client, space, verb, group, resource, name);
-                (answer == expected)
-                    .then_some(())
-                    .ok_or(format!("{case:?}"))
-            });
+            eventually(
+                &format!("access review for {account} returns {expected}"),
+                || {
+                    let answer = may(&client, space, verb, group, resource, name);
+                    (answer == expected)
+                        .then_some(())
+                        .ok_or(format!("{case:?}"))
+                },
+            );
         }
         // Check with real requests too.
         for path in ["secrets", "configmaps/kperf-net.report-0", "pods"] {

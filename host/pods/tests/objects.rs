@@ -263,7 +263,7 @@ fn settings_that_do_not_go_together_say_why() {
         ..spec("ns")
     };
     for (spec, expected) in [
-        (large, "the plugin has 1048576 bytes"),
+        (large, "the plugin is 1048576 bytes"),
         (none, "no path"),
         (
             LaunchSpec {
@@ -293,14 +293,14 @@ fn settings_that_do_not_go_together_say_why() {
                 nodes: vec![],
                 ..spec("ns")
             },
-            "at least two are needed",
+            "needs at least 2 workers",
         ),
         (
             LaunchSpec {
                 namespace: "No".to_owned(),
                 ..spec("ns")
             },
-            "cannot be the name of a namespace",
+            "invalid namespace name",
         ),
     ] {
         let error: SpecError = spec.check().unwrap_err();
@@ -311,6 +311,9 @@ fn settings_that_do_not_go_together_say_why() {
 fn base_is_fine() {
     spec("ns").check().unwrap();
     let shown = format!("{:?}", spec("ns"));
-    assert!(!shown.contains("108, 101"), "bytes of a key: {shown}");
+    assert!(
+        !shown.contains("108, 101"),
+        "debug output contains key bytes: {shown}"
+    );
     Credentials::in_directory(Path::new("/no/such")).expect_err("no files");
 }

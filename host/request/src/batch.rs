@@ -132,7 +132,7 @@ impl Batch {
     pub fn check_limit(&self, limit: u32) -> Result<(), Malformed> {
         if self.count > limit {
             return Err(Malformed(format!(
-                "it has {} requests, at most {limit} were asked for",
+                "request count {} exceeds the requested maximum of {limit}",
                 self.count
             )));
         }
@@ -156,17 +156,19 @@ impl Batch {
         for (name, length) in columns.into_iter().chain(headers) {
             if length != 0 && length != count {
                 return Err(Malformed(format!(
-                    "the column `{name}` has {length} elements for {count} requests; it must be empty or have {count}"
+                    "column `{name}` has length {length}; expected 0 or the request count ({count})"
                 )));
             }
         }
         if count > 0 && templates == 0 {
-            return Err(Malformed("there are requests but no templates".to_owned()));
+            return Err(Malformed(
+                "the batch has requests, but no templates are declared".to_owned(),
+            ));
         }
         let unknown = |template: &&u32| **template as usize >= templates;
         if let Some(template) = self.template.iter().find(unknown) {
             return Err(Malformed(format!(
-                "the column `template` names template {template}, the last one is {}",
+                "column `template` refers to template {template}, but the highest index is {}",
                 templates.saturating_sub(1)
             )));
         }
@@ -174,7 +176,7 @@ impl Batch {
         let used: u64 = lengths.map(|&length| u64::from(length)).sum();
         if used != self.arena.len() as u64 {
             return Err(Malformed(format!(
-                "the `arena` has {} bytes, `path-len` and `body-len` use {used}; it must be used up exactly",
+                "`arena` has length {}, but `path-len` and `body-len` add up to {used}; the two must be equal",
                 self.arena.len()
             )));
         }
@@ -193,7 +195,9 @@ pub fn parse_path(row: &Row, arena: &Bytes) -> Result<PathAndQuery, Malformed> {
     let why = if text.starts_with(b"/") {
         match PathAndQuery::from_maybe_shared(text) {
             Ok(path) => return Ok(path),
-            Err(error) => format!("is not one: {error} (a space is `%20`, for example)"),
+            Err(error) => format!(
+                "is invalid: {error} (percent-encode special characters, such as `%20` for a space)"
+            ),
         }
     } else {
         "does not start with `/`".to_owned()

@@ -9,7 +9,7 @@
     clippy::unwrap_used,
     clippy::print_stdout,
     missing_docs,
-    reason = "a program that prints what it measured"
+    reason = "a benchmark that prints its results"
 )]
 
 #[path = "../tests/support/mod.rs"]
@@ -88,7 +88,7 @@ fn main() {
                 let text = String::from_utf8(output.stdout).unwrap();
                 let numbers = text.split_whitespace().map(|one| one.parse().unwrap());
                 let [seconds, cpu, peak] = numbers.collect::<Vec<f64>>()[..] else {
-                    unreachable!("three numbers");
+                    unreachable!("the child process prints three numbers");
                 };
                 (seconds, cpu, peak)
             })

@@ -43,7 +43,7 @@ pub fn give(report: &mut Report, circumstances: &Circumstances) -> Outcome {
     outcome
 }
 
-const GENERATOR_LIMIT: &str = "the load generator was the limit, not the server";
+const GENERATOR_LIMIT: &str = "the load generator was saturated";
 
 /// True if the load generator was the bottleneck, so that the metrics do not describe the server.
 fn is_generator_limit(report: &Report) -> bool {
@@ -83,7 +83,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
         let cause = cause.map_or_else(String::new, |cause| format!(": {}", cause.message));
         return (
             Outcome::Error,
-            format!("the run failed before its end{cause}"),
+            format!("the run ended early with an error{cause}"),
         );
     }
     if let Some(unreachable) = &circumstances.unreachable {
@@ -99,7 +99,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
         let cause = said(report, TIMED_OUT);
         return (
             Outcome::Interrupted,
-            cause.unwrap_or_else(|| "the run was stopped before its end".to_owned()),
+            cause.unwrap_or_else(|| "the run was interrupted".to_owned()),
         );
     }
     let unsuccessful = if circumstances.is_sum {
@@ -114,7 +114,7 @@ fn decide(report: &Report, circumstances: &Circumstances) -> (Outcome, String) {
     if circumstances.is_left_behind {
         return (
             Outcome::Leftovers,
-            "objects of the run could not be deleted".to_owned(),
+            "cleanup failed: the run has leftover objects".to_owned(),
         );
     }
     if let Some(message) = said(report, "benchmark/failed") {
@@ -148,7 +148,7 @@ pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
         return None;
     }
     if refused > 0 && refused == answered {
-        let message = "the server accepted none of the credentials: every answer was 401";
+        let message = "the server rejected the credentials: every response was HTTP 401";
         return Some((Outcome::Unreachable, message.to_owned()));
     }
     let errors = report.overall.errors.iter();
@@ -156,12 +156,12 @@ pub(crate) fn without_success(report: &Report) -> Option<(Outcome, String)> {
     let most = most.map_or_else(String::new, |(class, count)| {
         let class = class
             .strip_prefix("http/")
-            .map_or_else(|| class.clone(), |status| format!("answer {status}"));
-        format!("; {count} ended in {class}")
+            .map_or_else(|| class.clone(), |status| format!("HTTP {status}"));
+        format!("; {count} failed with {class}")
     });
     Some((
         Outcome::Inconclusive,
-        format!("none of {due} requests succeeded{most}"),
+        format!("no request succeeded ({due} scheduled){most}"),
     ))
 }
 
@@ -175,21 +175,21 @@ fn of_limits(limits: &[Threshold]) -> Option<(Outcome, String)> {
         ([], []) => None,
         ([one], _) => Some((
             Outcome::Failed,
-            format!("the limit `{}` was missed", one.expression),
+            format!("threshold `{}` failed", one.expression),
         )),
         ([], [one, ..]) => {
             let why = match &*one.reason {
-                "" => "nothing was measured",
+                "" => "no samples",
                 reason => reason,
             };
             Some((
                 Outcome::Inconclusive,
-                format!("the limit `{}` cannot be judged: {why}", one.expression),
+                format!("threshold `{}` not evaluated: {why}", one.expression),
             ))
         }
         (missed, _) => Some((
             Outcome::Failed,
-            format!("{} of {all} limits were missed", missed.len()),
+            format!("{} of {all} thresholds failed", missed.len()),
         )),
     }
 }
@@ -197,8 +197,8 @@ fn of_limits(limits: &[Threshold]) -> Option<(Outcome, String)> {
 fn kept(limits: &[Threshold]) -> Option<(Outcome, String)> {
     let message = match limits {
         [] => return None,
-        [one] => format!("the limit `{}` was kept", one.expression),
-        all => format!("all {} limits were kept", all.len()),
+        [one] => format!("threshold `{}` passed", one.expression),
+        all => format!("all {} thresholds passed", all.len()),
     };
     Some((Outcome::Passed, message))
 }
@@ -208,13 +208,13 @@ fn noticed(report: &Report) -> String {
     let overall = &report.overall;
     let failed = overall.failed as f64 / overall.sent.max(1) as f64;
     if is_generator_limit(report) {
-        "these numbers are about the load generator, not about the server".to_owned()
+        "the load generator was saturated, so the metrics do not describe the server".to_owned()
     } else if let Some(unsuccessful) = said(report, "self-check/no-success") {
         unsuccessful
     } else if report.load_generator_status() == Some(LoadGeneratorStatus::Saturated) {
         let answered = overall.succeeded as f64 / (report.length_ns as f64 / 1e9).max(1e-9);
         format!(
-            "the server did not keep up: it answered {answered:.0} requests a second, and more were due"
+            "the server did not keep up with the target rate: throughput was {answered:.0} req/s"
         )
     } else if failed >= MANY_FAILED {
         format!("{:.1} % of the requests failed", failed * 100.0)

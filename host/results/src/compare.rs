@@ -168,7 +168,10 @@ fn compare_all(before: &[&Report], after: &[&Report], tolerances: &[Tolerance]) 
 fn only_after(mut names: Vec<String>) -> Option<Finding> {
     names.dedup();
     (!names.is_empty()).then(|| {
-        let message = format!("new after the change, and so not compared: {}", few(names));
+        let message = format!(
+            "metrics without a baseline were not compared: {}",
+            few(names)
+        );
         Finding::info("compare/new", message)
     })
 }

@@ -62,12 +62,12 @@ impl Decoded {
 pub(crate) fn check(times: &report::Histogram) -> Result<TimeHistogram, String> {
     let deflated = STANDARD
         .decode(&times.hdr_v2_deflate_base64)
-        .map_err(|error| format!("the histogram is no base64: {error}"))?;
+        .map_err(|error| format!("the histogram is not valid base64: {error}"))?;
     let buckets = histogram::decode_ours(&deflated)?;
     let (found, count) = (buckets.len(), times.count);
     if found != count {
         return Err(format!(
-            "the histogram holds {found} values, but `count` is {count}"
+            "the histogram's buckets sum to {found}, but `count` is {count}"
         ));
     }
     Ok(buckets)

@@ -49,7 +49,7 @@ impl MeasuredPhase {
             Ended::Away(time) => Some((
                 AWAY.to_owned(),
                 format!(
-                    "no connection to the server for {:.0} s, the limit of --max-outage, so the load was ended early",
+                    "load stopped early: no connection to the server for {:.0} s (--max-outage)",
                     time.as_secs_f64()
                 ),
             )),
@@ -210,10 +210,10 @@ fn ended_watches(result: &PhaseResult) -> Option<report::Finding> {
     let ended = series.filter_map(|series| series.counters.get(counter::WATCHES_ENDED));
     let ended: u64 = ended.sum();
     (ended > 0).then(|| {
-        let message = format!(
-            "the server ended {ended} watches before their time: it does so if a client reads too slowly, and with any watch after \
-             half an hour or more"
-        );
+let message = format!(
+"the server closed {} early: it closes a watch if the client reads too slowly, and any watch after 30 minutes or more",
+kperf_text::count_as(ended, "watch", "watches")
+);
         report::Finding::info("target/watches-ended", message)
     })
 }
@@ -260,11 +260,11 @@ fn all_refused(overall: &report::Series) -> Option<report::Finding> {
     let (code, message) = match class.as_str() {
         "http/401" => (
             "target/unauthorized",
-            "every request was refused with 401: check the credentials",
+            "every request failed with HTTP 401 Unauthorized: check the credentials",
         ),
         "http/403" => (
             "target/forbidden",
-            "every request was refused with 403: check what the user of the credentials is allowed to do",
+            "every request failed with HTTP 403 Forbidden: check the user's RBAC permissions",
         ),
         _ => return None,
     };
@@ -280,7 +280,7 @@ fn foreign_content(overall: &report::Series) -> Option<report::Finding> {
     let count: u64 = types.clone().map(|(count, _)| count).sum();
     let (_, media_type) = types.max()?;
     let message = format!(
-        "{count} of {} requests received a 2xx response that is no API response (content type: {media_type}); a gateway or a \
+        "{count} of {} requests received a 2xx response that is not an API response (content type: {media_type}); a gateway or a \
          sign-in page may have responded instead of the API server: check the server URL, the proxy and the credentials",
         overall.sent
     );
@@ -295,13 +295,13 @@ pub(crate) const MANY_FAILED: f64 = 0.01;
 fn many_failed(overall: &report::Series) -> Option<report::Finding> {
     let share = overall.failed as f64 / overall.sent.max(1) as f64;
     let so = if overall.failed > overall.succeeded {
-        "so no limit of their times is kept: look at the errors"
+        "so latency thresholds cannot pass; check the errors"
     } else {
-        "timeouts apart: look at the errors, and set a limit such as `errors ratio <= 1%`"
+        "except for timeouts; check the errors, and set a threshold such as `errors ratio <= 1%`"
     };
     (share >= MANY_FAILED && overall.succeeded > 0).then(|| {
         let message = format!(
-            "{:.1} % of the requests failed, and how long a failure took is in no percentile, {so}",
+            "{:.1} % of the requests failed; latency percentiles exclude failed requests, {so}",
             share * 100.0
         );
         report::Finding::warning("target/failures", message)

@@ -126,7 +126,7 @@ impl Merger {
         let merged = lines.filter_map(|line| line.labels.get("run"));
         let ids: Vec<&String> = once(&report.run_id).chain(merged).collect();
         if let Some((run, first)) = ids.iter().find_map(|id| self.runs.get_key_value(*id)) {
-            bail!("is run `{run}` again, which came with {first} already; a run counts once");
+            bail!("duplicate run `{run}`: it was already merged from {first}");
         }
         let ids = ids.into_iter().cloned();
         self.runs.extend(ids.map(|id| (id, runner.to_owned())));
@@ -135,7 +135,7 @@ impl Merger {
 
     /// Adds a finding that a report was skipped.
     pub fn skip(&mut self, refused: &Refused) {
-        self.absent(&refused.name, &format!("left out: {}", refused.problem));
+        self.absent(&refused.name, &format!("skipped: {}", refused.problem));
     }
 
     /// Adds a finding that a runner has no report, with the reason.
@@ -150,7 +150,7 @@ impl Merger {
     /// Returns the merged report; `None` if no report was added.
     pub fn finish(mut self) -> Option<Merged> {
         if self.unnamed > 0 {
-            let more = format!("and {} more are missing", self.unnamed);
+            let more = format!("and {} more missing", self.unnamed);
             self.absent.push(absent(more));
         }
         (self.documents() > 0).then(|| self.sum.finish(self.options.run_id, self.absent))

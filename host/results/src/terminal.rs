@@ -19,7 +19,7 @@ use kperf_report as report;
 use kperf_text::{Amount, Page, time};
 
 /// Printed before any metrics of a simulated server.
-pub const SIMULATED: &str = "target         the simulator: no number here is one of a real server";
+pub const SIMULATED: &str = "target         simulator (not representative of a real cluster)";
 /// Maximum number of lines in the summary: two screens.
 const MAX_LINES: usize = 80;
 const MAX_METRICS: usize = 12;
@@ -36,11 +36,11 @@ pub fn render(report: &report::Report) -> String {
         ("", write_target),
         ("", answer::write),
         ("loads", loads::write_loads),
-        ("times", write_distributions),
-        ("changes", loads::write_bulks),
+        ("latency distributions", write_distributions),
+        ("bulk operations", loads::write_bulks),
         ("metrics", write_metrics),
         ("runners", runners::write),
-        ("the server's side", server::write),
+        ("server metrics", server::write),
     ];
     let (mut text, mut left_out) = (String::new(), Vec::new());
     for (name, write) in blocks {
@@ -57,7 +57,7 @@ pub fn render(report: &report::Report) -> String {
         let mut page = Page::default();
         writeln!(
             page,
-            "left out here  {}: all of it is in the report (--output json=FILE)",
+            "not shown      {}; see the report (--output json=FILE)",
             left_out.join(", ")
         );
         text.push_str(&page.into_text());
@@ -74,7 +74,7 @@ fn write_target(report: &report::Report, out: &mut Page) {
 /// Writes the number of rows that are not shown, if there are any.
 fn write_more(rows: usize, shown: usize, what: &str, out: &mut Page) {
     if let Some(more @ 1..) = rows.checked_sub(shown) {
-        writeln!(out, "  {more} more {what} in the report");
+        writeln!(out, "  {what} not shown: {more} (see the report)");
     }
 }
 
@@ -135,7 +135,7 @@ fn write_times_head(width: usize, out: &mut Page) {
     writeln!(
         out,
         "{:<width$} {:>7} {:>8} {:>9} {:>9} {:>9} {:>9} {:>9}",
-        "times", "count", "missing", "min", "p50", "p90", "p99", "max"
+        "latency", "count", "missing", "min", "p50", "p90", "p99", "max"
     );
 }
 

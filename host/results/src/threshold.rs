@@ -231,10 +231,7 @@ impl ThresholdSpec {
             .is_some_and(|one| self.comparison.holds(one.value, self.limit));
         let reason = match (&measured, other_unit) {
             (None, Some(other)) => {
-                format!(
-                    "what was measured is in {other}, not in {}",
-                    self.unit.word()
-                )
+                format!("the metric's unit is {other}, not {}", self.unit.word())
             }
             (Some(_), _) if passed => self.unknown_times(whole).unwrap_or_default(),
             _ => String::new(),
@@ -280,10 +277,10 @@ impl ThresholdSpec {
             )
         } else {
             let share = never_sent_share(whole, &series);
-            (share > room).then_some((share, "arrivals were never sent"))?
+            (share > room).then_some((share, "scheduled requests were never sent"))?
         };
         Some(format!(
-            "{:.0} % of the {what}, and their times are not in the measured value",
+            "{:.0} % of the {what} and are not included in the measured value",
             share * 100.0
         ))
     }
@@ -360,7 +357,7 @@ fn without_times<'a>(mut all: impl Iterator<Item = &'a Distribution>) -> Option<
     let count = |one: &Distribution| one.times.count + one.missing;
     let found = all.find(|one| one.missing > one.times.count)?;
     Some(format!(
-        "{} of {} objects have no time",
+        "the latency is missing for {} of {} objects",
         found.missing,
         count(found)
     ))

@@ -153,7 +153,7 @@ fn threads_order_and_compression_change_nothing() {
     assert_eq!(one.runners[3].name, "r3");
     assert_eq!(
         one.report.findings[0].message,
-        "a closed loop: service time only (all 23)"
+        "a closed loop: service time only (all 23 runners)"
     );
 }
 
@@ -247,7 +247,7 @@ fn missing_runners_are_named_and_make_the_verdict_suspect() {
         .collect();
     assert_eq!(said[0], "pod-1: its container was killed (exit code 137)");
     assert!(
-        said[1].starts_with("pod-2: left out: is cut or damaged"),
+        said[1].starts_with("pod-2: skipped: truncated or corrupt report"),
         "{said:?}"
     );
 }
@@ -272,7 +272,10 @@ fn the_worst_verdict_and_end_count_and_say_whose_they_are() {
         .iter()
         .map(|one| one.message.as_str())
         .collect();
-    assert_eq!(said[0], "the verdict `invalid` is that of runner-2");
+    assert_eq!(
+        said[0],
+        "the load generator verdict `invalid` comes from runner-2"
+    );
     assert!(said[1].starts_with("interrupted: runner-2"), "{said:?}");
     assert_eq!(merged.report.phases[0].ended, "interrupted");
 }
@@ -322,7 +325,11 @@ fn raw_data_is_concatenated_in_the_order_exchanges_ended() {
     failures.sort_unstable();
     assert_eq!(failures, [0, 0, 0, 0, 1, 2]);
     for (failure, series) in raw.failure.iter().zip(&raw.series) {
-        assert_eq!(*failure > 0, *series == 0, "rows stay whole");
+        assert_eq!(
+            *failure > 0,
+            *series == 0,
+            "sorting keeps the columns aligned"
+        );
     }
 
     let not_asked = merged_with(false, &[&one, &two]);
@@ -412,7 +419,8 @@ fn distributions_merge_and_keep_exact_extremes() {
             .report
             .findings
             .iter()
-            .any(|one| one.code == "merge/objects" && one.message.starts_with("4 "))
+            .any(|one| one.code == "merge/objects"
+                && one.message.starts_with("the details of 4 tracked objects"))
     );
 }
 
@@ -428,17 +436,17 @@ fn what_does_not_belong_together_is_refused_with_the_reason() {
     };
     for (said, change) in [
         (
-            "which came with runner-0 already",
+            "already merged from runner-0",
             &(|document: &mut Value| document["run_id"] = "a".into()) as &dyn Fn(&mut Value),
         ),
-        ("rate = 200, in runner-0 it is 100", &|document| {
+        ("rate = 200, but with 100 in runner-0", &|document| {
             document["phases"][0]["settings"]["rate"] = "200".into()
         }),
         ("content_type = protobuf", &|document| {
             document["phases"][0]["settings"]["content_type"] = "protobuf".into();
         }),
         (
-            "ran other phases than runner-0: other instead of load",
+            "phases differ from runner-0: found other, expected load",
             &|document| {
                 document["phases"][0]["name"] = "other".into();
             },
@@ -447,33 +455,41 @@ fn what_does_not_belong_together_is_refused_with_the_reason() {
             document["plugins"][0]["sha256"] = "f".repeat(64).into();
         }),
         (
-            "is `kperf-host/report/v2`; this program merges `kperf-host/report/v1`",
+            "unsupported report schema `kperf-host/report/v2`: expected `kperf-host/report/v1`",
             &|document| {
                 document["schema"] = "kperf-host/report/v2".into();
                 document["phases"] = "unlike v1".into();
             },
         ),
         (
-            "its phases have 20 sent requests, the whole says 21",
+            "the `sent` counts of the phases sum to 20, but the overall count is 21",
             &|document| document["overall"]["sent"] = 21.into(),
         ),
-        ("but no histogram of them", &|document| {
+        ("but the histogram is missing", &|document| {
             let times = &mut document["phases"][0]["series"][0]["response_time"];
             times
                 .as_object_mut()
                 .unwrap()
                 .remove("hdr_v2_deflate_base64");
         }),
-        ("is cut or damaged: missing field `run_id`", &|document| {
-            document.as_object_mut().unwrap().remove("run_id");
-        }),
-        ("(no `schema`)", &|document| {
+        (
+            "truncated or corrupt report: missing field `run_id`",
+            &|document| {
+                document.as_object_mut().unwrap().remove("run_id");
+            },
+        ),
+        ("(no `schema` field)", &|document| {
             *document = json!({"kind": "List"})
         }),
-        ("kperf's JSON, which has no histograms", &|document| {
-            *document = json!({"perSpecResults": [], "aggregated": {}});
+        (
+            "kperf's JSON format, which has no histograms",
+            &|document| {
+                *document = json!({"perSpecResults": [], "aggregated": {}});
+            },
+        ),
+        ("truncated or corrupt report", &|document| {
+            *document = json!([1, 2])
         }),
-        ("is cut or damaged", &|document| *document = json!([1, 2])),
     ] {
         let text = other(change);
         assert!(text.contains(said), "`{said}` is not in `{text}`");
@@ -520,7 +536,7 @@ fn a_run_that_was_cut_short_still_counts() {
     }
     let unfinished_but_completed = of("c", &part);
     let why = refused(&[whole, unfinished_but_completed]);
-    assert!(why.starts_with("ran other phases"), "{why}");
+    assert!(why.starts_with("phases differ from"), "{why}");
 }
 
 /// A corrupt document is either rejected or still valid. It never causes a panic, and is never added partially.
@@ -556,10 +572,7 @@ fn damaged_documents_add_nothing() {
             }
         }
     }
-    assert!(
-        added < 50,
-        "most damage is seen: {added} of 100 went through"
-    );
+    assert!(added < 50, "{added} of 100 corrupt reports were accepted");
 }
 
 #[test]
@@ -567,9 +580,9 @@ fn empty_and_foreign_files_say_what_they_are() {
     for (bytes, said) in [
         (&b""[..], "is empty"),
         (b"  \n", "is empty"),
-        (b"total: 5", "is cut or damaged"),
-        (&[0x1f, 0x8b, 8, 0], "its gzip data ends or breaks"),
-        (&[0xff, 0xfe, 0, 1], "is cut or damaged"),
+        (b"total: 5", "truncated or corrupt report"),
+        (&[0x1f, 0x8b, 8, 0], "truncated or corrupt gzip data"),
+        (&[0xff, 0xfe, 0, 1], "truncated or corrupt report"),
     ] {
         let error = Merger::new(Options::default()).add("x", bytes).unwrap_err();
         assert!(error.to_string().contains(said), "{error}");

@@ -8,11 +8,7 @@
 //! `load` measures start-up: `cached` reads compiled code, `compiled` compiles it.
 //!
 //! Run: `cargo bench -p kperf-runtime --features criterion`.
-#![allow(
-    clippy::unwrap_used,
-    missing_docs,
-    reason = "a benchmark, not a product"
-)]
+#![allow(clippy::unwrap_used, missing_docs, reason = "benchmark code")]
 
 use std::{hint::black_box, io::Write, sync::Arc};
 

@@ -32,7 +32,7 @@ pub(crate) fn read(
     batch.check_columns(templates.len())?;
     if batch.arena.len() > limits.arena_bytes {
         return Err(Malformed(format!(
-            "the `arena` has {} bytes, the limit is {}",
+            "`arena` has {} bytes, which exceeds the limit of {}",
             batch.arena.len(),
             limits.arena_bytes
         )));
@@ -69,11 +69,11 @@ pub(crate) fn read(
 
 fn read_extra(batch: &mut Batch, column: Column, templates: &[Template]) -> Result<(), Malformed> {
     let shown = one_line(&column.name, 60);
-    let broken = |why: String| Err(Malformed(format!("the column `{shown}` {why}")));
+    let broken = |why: String| Err(Malformed(format!("column `{shown}` {why}")));
     let (count, numbers) = (batch.count as usize, column.numbers.len());
     if numbers != 0 && numbers != count {
         return broken(format!(
-            "has {numbers} elements for {count} requests; it must be empty or have {count}"
+            "has length {numbers}; expected 0 or the request count ({count})"
         ));
     }
     let of_numbers = match &*column.name {
@@ -83,27 +83,27 @@ fn read_extra(batch: &mut Batch, column: Column, templates: &[Template]) -> Resu
     };
     if let Some(of_numbers) = of_numbers {
         if !column.text.is_empty() {
-            return broken("is of numbers, but it has text".to_owned());
+            return broken("is numeric and must not contain text".to_owned());
         }
         *of_numbers = column.numbers;
         return Ok(());
     }
     let Some(name) = column.name.strip_prefix(HEADER) else {
         return broken(format!(
-            "is not known to this host; it knows `deadline-ms`, `hold-ms` and `{HEADER}NAME`"
+            "is not supported by this host; expected `deadline-ms`, `hold-ms` or `{HEADER}NAME`"
         ));
     };
     let Ok(name) = HeaderName::try_from(name) else {
-        return broken("does not name a header".to_owned());
+        return broken("has an invalid header name".to_owned());
     };
     if is_hosts_header(&name) {
-        return broken("is a header for the host to set".to_owned());
+        return broken("sets a header that is reserved for the host".to_owned());
     }
     if TEMPLATES_OWN.contains(&name.as_str()) {
-        return broken("is a header that only templates set".to_owned());
+        return broken("sets a header that only templates may set".to_owned());
     }
     if batch.headers.iter().any(|known| known.name == name) {
-        return broken("comes twice".to_owned());
+        return broken("appears more than once".to_owned());
     }
     let text = Bytes::from(column.text);
     let mut start = 0_usize;
@@ -114,21 +114,19 @@ fn read_extra(batch: &mut Batch, column: Column, templates: &[Template]) -> Resu
             .and_then(|length| start.checked_add(length));
         let Some(end) = end.filter(|&end| end <= text.len()) else {
             return broken(format!(
-                "has {} bytes of text, which end in request {number}",
+                "has text of length {}, which is too short for request {number}",
                 text.len()
             ));
         };
         // The message must not contain the value, which may be secret.
         let Ok(value) = HeaderValue::from_maybe_shared(text.slice(start..end)) else {
-            return broken(format!(
-                "has bytes that are not allowed in request {number}"
-            ));
+            return broken(format!("has an invalid header value for request {number}"));
         };
         let template = batch.template.get(number).copied().unwrap_or_default();
         let template = templates.get(template as usize);
         if end > start && template.is_some_and(|template| template.headers.contains_key(&name)) {
             return broken(format!(
-                "is set by request {number} and by its template; leave it out of one"
+                "sets a header of request {number} that its template also sets; set it in only one place"
             ));
         }
         values.push(value);
@@ -136,7 +134,7 @@ fn read_extra(batch: &mut Batch, column: Column, templates: &[Template]) -> Resu
     }
     if start != text.len() {
         return broken(format!(
-            "has {} bytes of text, its requests use {start}",
+            "has text of length {}, but its value lengths add up to {start}",
             text.len()
         ));
     }
@@ -178,7 +176,7 @@ pub(crate) fn told(outcomes: Outcomes) -> wit::Outcomes {
 pub(crate) fn check_schedule(offsets: &[u64], limit: u32, last: Option<u64>) -> Result<(), String> {
     if offsets.len() > limit as usize {
         return Err(format!(
-            "it returned {} arrival times, at most {limit} were asked for",
+            "arrival time count {} exceeds the requested maximum of {limit}",
             offsets.len()
         ));
     }
@@ -186,11 +184,13 @@ pub(crate) fn check_schedule(offsets: &[u64], limit: u32, last: Option<u64>) -> 
     for (i, offset) in offsets.iter().enumerate() {
         if *offset < before {
             return Err(format!(
-                "arrival time {i} is {offset} ns, before the one ahead of it ({before} ns)"
+                "arrival time {i} is {offset} ns, which is before the previous arrival time ({before} ns)"
             ));
         }
         if *offset >= 1 << 53 {
-            return Err(format!("arrival time {i} is {offset} ns, above 2^53"));
+            return Err(format!(
+                "arrival time {i} is {offset} ns; it must be below 2^53"
+            ));
         }
         before = *offset;
     }

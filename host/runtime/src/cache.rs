@@ -5,7 +5,7 @@
 //! miss. Entries are written atomically, and cache errors never fail a run.
 #![allow(
     unsafe_code,
-    reason = "loading compiled code is unsafe by nature; the argument stands at the call"
+    reason = "deserialising compiled code is inherently unsafe; see the SAFETY comment at the call"
 )]
 
 use std::{
@@ -48,10 +48,10 @@ impl Cache {
             .and_then(|()| fs::symlink_metadata(&directory))
             .and_then(|found| {
                 if !found.is_dir() {
-                    Err(io::Error::other("it is not a directory"))
+                    Err(io::Error::other("not a directory"))
                 } else if !is_ours_alone(&found) {
                     Err(io::Error::other(
-                        "it belongs to, or is writable or readable by, someone else (needs mode 0700)",
+                        "the directory must be owned by the current user and have mode 0700",
                     ))
                 } else {
                     Ok(())
@@ -64,7 +64,7 @@ impl Cache {
             }),
             Err(reason) => {
                 tracing::warn!(
-                    "compiled plugins are not cached in {}: {reason}",
+                    "cannot cache compiled plugins in {}: {reason}",
                     directory.display()
                 );
                 None
@@ -85,14 +85,14 @@ impl Cache {
             Ok(entry) => entry,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return None,
             Err(error) => {
-                tracing::debug!("cached code {} is not used: {error}", path.display());
+                tracing::debug!("ignoring cache entry {}: {error}", path.display());
                 return None;
             }
         };
         let code = entry.get(MAGIC.len() + DIGEST_BYTES..)?;
         let component = load_code(engine, code);
         if let Err(error) = &component {
-            tracing::debug!("cached code {} is not used: {error}", path.display());
+            tracing::debug!("ignoring cache entry {}: {error}", path.display());
         }
         component.ok()
     }
@@ -102,7 +102,7 @@ impl Cache {
         let path = self.path(component_sha256);
         match self.write_entry(&path, code) {
             Ok(()) => remove_oldest(&self.directory, &path, MAX_BYTES, is_name, is_entry),
-            Err(error) => tracing::debug!("code is not cached in {}: {error}", path.display()),
+            Err(error) => tracing::debug!("cannot write cache entry {}: {error}", path.display()),
         }
     }
 
@@ -195,7 +195,7 @@ fn open_entry(path: &Path) -> io::Result<File> {
     let found = file.metadata()?;
     if !found.is_file() || !is_ours_alone(&found) {
         return Err(io::Error::other(
-            "it belongs to, or is open to, someone else",
+            "not a regular file that only the current user can access",
         ));
     }
     Ok(file)
@@ -212,7 +212,7 @@ fn read_entry(path: &Path) -> io::Result<Vec<u8>> {
     let intact = entry.starts_with(MAGIC)
         && matches!((digest, code), (Some(digest), Some(code)) if digest == Sha256::digest(code).as_slice());
     if !intact {
-        return Err(io::Error::other("it is damaged"));
+        return Err(io::Error::other("the entry is corrupt"));
     }
     // Mark the entry as recently used, since `evict_oldest` evicts the least recently used entries. A failure only
     // affects the eviction order.

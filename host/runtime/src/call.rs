@@ -54,7 +54,7 @@ impl Identity {
 
     /// `expected` includes the article, for example `a tool`.
     pub(crate) fn wrong_world(&self, phase: Phase, wanted: &str) -> PluginError {
-        let message = format!("it is {}, not {wanted}", self.world.in_words());
+        let message = format!("the plugin is {}, not {wanted}", self.world.in_words());
         self.error(phase, "wrong-world", message)
     }
 
@@ -135,10 +135,8 @@ impl Identity {
     ) -> PluginError {
         let (code, message) = self.explain(error, guest, deadline);
         let hint = match code {
-            "stack" => Some("most likely an endless recursion"),
-            "memory" => {
-                Some("raise the limit with --plugin-memory if it is right to need that much")
-            }
+            "stack" => Some("probably infinite recursion"),
+            "memory" => Some("if this usage is expected, raise the limit with --plugin-memory"),
             _ => None,
         };
         // The causes of a trap only add the stack trace, which is meant for the plugin's author, so they are logged
@@ -163,15 +161,15 @@ impl Identity {
     fn explain(&self, error: &Error, guest: &Guest, deadline: Duration) -> (&'static str, String) {
         if let Some(Trap::Interrupt) = error.downcast_ref() {
             let limit = deadline.as_millis();
-            let message = format!("it ran longer than its limit of {limit} ms for one call");
+            let message = format!("the call timed out after {limit} ms");
             return ("deadline", message);
         }
         if let Some(Trap::StackOverflow) = error.downcast_ref() {
-            return ("stack", "it ran out of stack".to_owned());
+            return ("stack", "stack overflow".to_owned());
         }
         if let Some(refused) = guest.use_of.refused_bytes {
             let message = format!(
-                "it needed {} MiB of memory, its limit is {} MiB",
+                "out of memory: requested {} MiB, but the limit is {} MiB",
                 refused.div_ceil(1 << 20),
                 guest.limits.memory_bytes >> 20
             );
@@ -180,20 +178,20 @@ impl Identity {
         if let Some(trap) = error.downcast_ref::<Trap>() {
             return match trap {
                 Trap::MemoryOutOfBounds | Trap::HeapMisaligned | Trap::TableOutOfBounds => {
-                    ("out-of-bounds", "it reached outside its memory".to_owned())
+                    ("out-of-bounds", "out-of-bounds memory access".to_owned())
                 }
                 Trap::UnreachableCodeReached => {
-                    ("trap", "it gave up (a panic or an abort)".to_owned())
+                    ("trap", "the plugin panicked or aborted".to_owned())
                 }
                 Trap::CannotEnterComponent => (
                     "spent",
-                    "it was called again after a call that did not end".to_owned(),
+                    "the instance cannot be reused after a call that did not return".to_owned(),
                 ),
-                other => ("trap", format!("it trapped: {other}")),
+                other => ("trap", format!("the plugin trapped: {other}")),
             };
         }
         if let Some(exit) = error.downcast_ref::<I32Exit>() {
-            return ("exit", format!("it exited with status {}", exit.0));
+            return ("exit", format!("the plugin exited with status {}", exit.0));
         }
         let causes = causes(error);
         let is_about = |words| causes.iter().any(|cause| cause.contains(words));
@@ -204,14 +202,17 @@ impl Identity {
             } else {
                 guest.limits.exporter_call_bytes
             };
-            let message = format!("it handed over more than {} MiB in one call", bytes >> 20);
+            let message = format!(
+                "the plugin transferred more than {} MiB in one call",
+                bytes >> 20
+            );
             return ("too-much-data", message);
         }
         if is_about("component handles") {
-            return ("handles", "it holds too many handles".to_owned());
+            return ("handles", "the plugin holds too many handles".to_owned());
         }
         let last = causes.last().map_or("unknown reason", String::as_str);
-        ("trap", format!("it trapped: {last}"))
+        ("trap", format!("the plugin trapped: {last}"))
     }
 }
 

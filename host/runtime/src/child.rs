@@ -92,7 +92,7 @@ impl Children {
     ) -> Result<Vec<u8>, NoAnswer> {
         let failed = |error: io::Error| {
             NoAnswer::Failed(format!(
-                "cannot start {} for it: {error}",
+                "cannot start child process {}: {error}",
                 self.program.display()
             ))
         };
@@ -122,11 +122,11 @@ impl Children {
                 bounds.memory_mib
             ))),
             Some(TOO_MUCH_TIME) => Err(NoAnswer::TooMuch(format!(
-                "more than {} s of processor time",
+                "more than {} s of CPU time",
                 bounds.cpu_seconds
             ))),
             _ => Err(NoAnswer::Failed(format!(
-                "the process that worked on it was ended ({})",
+                "the child process exited unexpectedly ({})",
                 output.status
             ))),
         }

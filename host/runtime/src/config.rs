@@ -43,7 +43,7 @@ impl fmt::Display for ConfigError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "configuration of plugin {} {}: ",
+            "invalid configuration of plugin {} {}: ",
             self.plugin, self.version
         )?;
         for (i, problem) in self.problems.iter().enumerate() {
@@ -63,7 +63,7 @@ struct NoLoader;
 
 impl UrlLoader for NoLoader {
     fn load(&self, url: &str) -> Result<Value, Box<dyn Error>> {
-        Err(format!("{url}: references out of a schema are not followed").into())
+        Err(format!("{url}: external schema references are not supported").into())
     }
 }
 
@@ -83,9 +83,9 @@ impl Validator {
             match error {
             // The library reports an invalid regular expression in the schema as an internal bug.
             CompileError::Bug(_) => {
-                "its schema has a regular expression that is not supported, such as one with look-around".to_owned()
+                "the plugin's schema contains an unsupported regular expression, for example one with look-around".to_owned()
             }
-            error => format!("its schema is not a JSON Schema: {error:#}"),
+            error => format!("the plugin's schema is not a valid JSON Schema: {error:#}"),
         }
         };
         compiler
@@ -110,7 +110,7 @@ impl Schema {
         let document = if text.trim().is_empty() {
             json!({"type": "object", "additionalProperties": false})
         } else {
-            serde_json::from_str::<Value>(text).map_err(|error| format!("not JSON: {error}"))?
+            serde_json::from_str::<Value>(text).map_err(|error| format!("invalid JSON: {error}"))?
         };
         if !document.is_object() {
             return Err("not a JSON object".to_owned());
@@ -183,7 +183,9 @@ impl Schema {
             .map_err(|why| match why {
                 NoAnswer::Refused(why) | NoAnswer::Failed(why) => why,
                 NoAnswer::TooMuch(what) => {
-                    format!("to check it with the plugin's schema takes {what}, the limit")
+                    format!(
+                        "validation against the plugin's schema exceeded its limit: it used {what}"
+                    )
                 }
             })?;
         let problems: Vec<(String, String)> =
@@ -199,7 +201,7 @@ impl Schema {
         let mut values = serde_json::Deserializer::from_slice(input).into_iter::<Value>();
         let mut next = || match values.next() {
             Some(value) => value.map_err(|error| error.to_string()),
-            None => Err("there is no input".to_owned()),
+            None => Err("unexpected end of input".to_owned()),
         };
         let (document, config) = (next()?, next()?);
         // Send at most 100 problems; more would not help the user.
@@ -353,16 +355,30 @@ fn message(kind: &ErrorKind<'_, '_>) -> String {
         ErrorKind::Type { want, .. } => format!("must be {}", types(*want)),
         ErrorKind::Minimum { want, .. } => format!("must be at least {want}"),
         ErrorKind::Maximum { want, .. } => format!("must be at most {want}"),
-        ErrorKind::ExclusiveMinimum { want, .. } => format!("must be more than {want}"),
+        ErrorKind::ExclusiveMinimum { want, .. } => format!("must be greater than {want}"),
         ErrorKind::ExclusiveMaximum { want, .. } => format!("must be less than {want}"),
         ErrorKind::MultipleOf { want, .. } => format!("must be a multiple of {want}"),
-        ErrorKind::MinLength { want, .. } => format!("must have at least {want} character(s)"),
-        ErrorKind::MaxLength { want, .. } => format!("must have at most {want} character(s)"),
-        ErrorKind::MinItems { want, .. } => format!("must have at least {want} item(s)"),
-        ErrorKind::MaxItems { want, .. } => format!("must have at most {want} item(s)"),
-        ErrorKind::MinProperties { want, .. } => format!("must have at least {want} key(s)"),
-        ErrorKind::MaxProperties { want, .. } => format!("must have at most {want} key(s)"),
-        ErrorKind::UniqueItems { .. } => "must not have the same item twice".to_owned(),
+        ErrorKind::MinLength { want, .. } => format!(
+            "must have at least {}",
+            kperf_text::count(*want, "character")
+        ),
+        ErrorKind::MaxLength { want, .. } => format!(
+            "must have at most {}",
+            kperf_text::count(*want, "character")
+        ),
+        ErrorKind::MinItems { want, .. } => {
+            format!("must have at least {}", kperf_text::count(*want, "item"))
+        }
+        ErrorKind::MaxItems { want, .. } => {
+            format!("must have at most {}", kperf_text::count(*want, "item"))
+        }
+        ErrorKind::MinProperties { want, .. } => {
+            format!("must have at least {}", kperf_text::count(*want, "key"))
+        }
+        ErrorKind::MaxProperties { want, .. } => {
+            format!("must have at most {}", kperf_text::count(*want, "key"))
+        }
+        ErrorKind::UniqueItems { .. } => "must not contain duplicate items".to_owned(),
         ErrorKind::Pattern { want, .. } => format!("must match the regular expression {want}"),
         ErrorKind::Format { want, .. } => format!("is not a valid {want}"),
         ErrorKind::ContentEncoding { want, .. } | ErrorKind::ContentMediaType { want, .. } => {
@@ -370,16 +386,16 @@ fn message(kind: &ErrorKind<'_, '_>) -> String {
         }
         ErrorKind::Dependency { prop, missing }
         | ErrorKind::DependentRequired { prop, missing } => {
-            format!("needs {} together with {prop}", missing.join(", "))
+            format!("requires {} when {prop} is set", missing.join(", "))
         }
         ErrorKind::OneOf(Some(_)) => {
-            "fits several of the alternatives, and must fit one".to_owned()
+            "matches several alternatives, but must match exactly one".to_owned()
         }
         ErrorKind::AnyOf | ErrorKind::OneOf(None) => {
-            "fits no alternative that the schema allows".to_owned()
+            "does not match any alternative that the schema allows".to_owned()
         }
         ErrorKind::Contains | ErrorKind::MinContains { .. } => {
-            "lacks an item that the schema asks for".to_owned()
+            "does not contain an item that the schema requires".to_owned()
         }
         _ => "is not allowed".to_owned(),
     }
@@ -462,8 +478,8 @@ fn unknown_key(key: &str, known: &[&str]) -> String {
         Some((distance, known)) if distance <= 2.max(key.len() / 3) => {
             format!("unknown key, did you mean `{known}`?")
         }
-        _ if known.is_empty() => "unknown key; this object takes none".to_owned(),
-        _ => format!("unknown key; known are {}", known.join(", ")),
+        _ if known.is_empty() => "unknown key; this object accepts no keys".to_owned(),
+        _ => format!("unknown key; expected one of {}", known.join(", ")),
     }
 }
 

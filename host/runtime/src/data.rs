@@ -68,7 +68,12 @@ impl OpenFile {
         thread::Builder::new()
             .name("kperf-data".to_owned())
             .spawn(read)
-            .map_err(|error| failure("failed", format!("no thread to read `{path}`: {error}")))?;
+            .map_err(|error| {
+                failure(
+                    "failed",
+                    format!("cannot start a thread to read `{path}`: {error}"),
+                )
+            })?;
         Ok(Self {
             path,
             offset: 0,
@@ -105,7 +110,10 @@ impl Data {
 
     fn read(&mut self, path: String, offset: u64) -> Result<Vec<u8>, Failure> {
         let Some(files) = &self.files else {
-            return Err(failure("denied", "no files can be read here"));
+            return Err(failure(
+                "denied",
+                "data files are not available in this context",
+            ));
         };
         let is_next = |open: &OpenFile| open.path == path && open.offset == offset;
         let mut open = match self.open.iter().position(is_next) {

@@ -56,9 +56,8 @@ impl Error for Cause {
 /// Drafts of the interface also had version 0.1.0, so only a type mismatch shows that a plugin was built against a
 /// draft.
 pub(crate) const DRAFT: &str =
-    "it was built before the plugin interface 0.1.0 was released, and does not fit it";
-pub(crate) const BUILD_AGAIN: &str =
-    "build it again: `kperf-host plugin new NAME` writes a project with the released interface";
+    "the plugin was built against an incompatible pre-release draft of plugin interface 0.1.0";
+pub(crate) const BUILD_AGAIN: &str = "rebuild the plugin: `kperf-host plugin new NAME` creates a project with the released interface";
 
 /// The details of a [`PluginError`]. Fields are `None` if they were not known at the time of the error.
 #[derive(Clone, Debug, Default)]
@@ -139,11 +138,7 @@ impl fmt::Display for PluginError {
         // Messages from libraries may span several lines.
         write!(f, ": {}", kperf_text::line(&d.message))?;
         if let Some(reason) = stderr::reason(&d.stderr) {
-            write!(
-                f,
-                "; its stderr says: {}",
-                kperf_text::one_line(&reason, 1000)
-            )?;
+            write!(f, "; stderr: {}", kperf_text::one_line(&reason, 1000))?;
         }
         if let Some(hint) = &d.hint {
             write!(f, " ({hint})")?;

@@ -117,7 +117,7 @@ impl Exporter {
     pub async fn intervals(&mut self, batch: &[Interval]) -> Result<(), PluginError> {
         self.ready()?;
         let batch = serde_json::to_string(batch).map_err(|error| {
-            let message = format!("intervals cannot be written as JSON: {error}");
+            let message = format!("cannot serialise intervals as JSON: {error}");
             self.plugin
                 .identity
                 .error(Phase::Intervals, "internal", message)
@@ -149,7 +149,7 @@ impl Exporter {
         Err(self.plugin.identity.error(
             Phase::Finish,
             "unfinished-output",
-            "it wrote to an output and finished none, so that nothing is kept; its author has to call `finish` on every output",
+            "the plugin wrote to an output but did not finish any, so nothing was saved; the plugin must call `finish` on every output",
         ))
     }
 

@@ -120,15 +120,15 @@ impl SharedInstances {
         config: &Value,
     ) -> Result<Generator, PluginError> {
         let config = config.to_string();
-        let known = self.0.iter().rposition(|(known, instance)| {
-            Arc::ptr_eq(known, plugin) && instance.borrow().has_room()
+        let reusable = self.0.iter().rposition(|(owner, instance)| {
+            Arc::ptr_eq(owner, plugin) && instance.borrow().has_room()
         });
-        let instance = match known.and_then(|at| self.0.get(at)) {
+        let instance = match reusable.and_then(|index| self.0.get(index)) {
             Some((_, instance)) => Rc::clone(instance),
             None => {
-                let new = Rc::new(RefCell::new(Instance::new(plugin, &context)?));
-                self.0.push((Arc::clone(plugin), Rc::clone(&new)));
-                new
+                let created = Rc::new(RefCell::new(Instance::new(plugin, &context)?));
+                self.0.push((Arc::clone(plugin), Rc::clone(&created)));
+                created
             }
         };
         let opened = instance.borrow_mut().open(plugin, &context, &config);
@@ -256,7 +256,7 @@ fn give_time_to_read(store: &mut Store<Guest>, plugin: String, epochs: u64) {
         }
         before = read;
         tracing::warn!(
-            "plugin {plugin} reads a long file before it begins: {} MiB so far",
+            "plugin {plugin} is still reading a large file before it starts: {} MiB so far",
             read >> 20
         );
         Ok(UpdateDeadline::Continue(epochs))
@@ -344,8 +344,8 @@ impl Generator {
         if limit > 0 && waits_for_nothing && !self.warned_of_nothing {
             self.warned_of_nothing = true;
             tracing::warn!(
-                "plugin {} gave no requests, but did not say that it is done, so it is asked again and again; its author may \
-                 have forgotten `finish` (said once)",
+                "plugin {} returned an empty batch without marking it as done, so it is polled repeatedly; the plugin may be \
+                 missing a call to `finish` (logged only once)",
                 self.plugin.info().name
             );
         }
@@ -407,8 +407,8 @@ impl Generator {
         if took > limits.next_warn && !self.warned_of_time && result.is_ok() {
             self.warned_of_time = true;
             tracing::warn!(
-                "plugin {} took {} ms in one call of {phase}; calls above {} ms hold up the shard \
-                 (said once)",
+                "plugin {} took {} ms in one `{phase}` call; calls longer than {} ms delay the load generator thread \
+                 (logged only once)",
                 self.plugin.info().name,
                 took.as_millis(),
                 limits.next_warn.as_millis()

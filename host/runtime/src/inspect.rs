@@ -186,7 +186,7 @@ pub fn inspect_within(
         return Err(refused.because(
             "too-large",
             format!(
-                "it has {size_bytes} bytes, the limit is {}",
+                "the component has {size_bytes} bytes, which exceeds the limit of {}",
                 limits.component_bytes
             ),
         ));
@@ -212,8 +212,8 @@ pub fn inspect_within(
         return Err(refused.because(
             "no-identity",
             format!(
-                "it exports a {world} but not kperf:core/identity, so it cannot say its name; \
-                 every world of kperf:plugin includes it"
+                "the {world} does not export kperf:core/identity, which provides the plugin's name; \
+                 every world of kperf:plugin includes this interface"
             ),
         ));
     }
@@ -249,17 +249,20 @@ impl Signature {
             return Err(refused.because(
                 "not-wasm",
                 if bytes.is_empty() {
-                    "it is empty".to_owned()
+                    "the file is empty".to_owned()
                 } else if looks_like_text {
-                    "it is WebAssembly text; assemble it first, for example with `wasm-tools parse`"
+                    "the file is in WebAssembly text format; assemble it first, for example with `wasm-tools parse`"
                         .to_owned()
                 } else {
-                    "it is not WebAssembly".to_owned()
+                    "the file is not WebAssembly".to_owned()
                 },
             ));
         }
         let malformed = |error: wasmparser::BinaryReaderError| {
-            refused.because("malformed-component", format!("it is damaged: {error}"))
+            refused.because(
+                "malformed-component",
+                format!("the component is malformed: {error}"),
+            )
         };
         let mut signature = Self {
             imports: Vec::new(),
@@ -275,9 +278,9 @@ impl Signature {
                 } if depth == 0 => {
                     return Err(refused.because(
                         "core-module",
-                        "it is a core WebAssembly module, not a component",
+                        "the file is a core WebAssembly module, not a component",
                     ).with_hint(
-                        "build it for the target wasm32-wasip2, or make a plugin of it with `kperf-host plugin component`",
+                        "build it for the target wasm32-wasip2, or convert it with `kperf-host plugin component`",
                     ));
                 }
                 Payload::ModuleSection { .. } | Payload::ComponentSection { .. } => depth += 1,
@@ -348,17 +351,20 @@ fn find_world(
             return Err(refused
                 .because(
                     "no-world",
-                    format!("it is not a kperf plugin: it exports {exports}"),
+                    format!("the component is not a kperf plugin: it exports {exports}"),
                 )
-                .with_hint("a plugin exports kperf:workload/generator, kperf:benchmark/benchmark, kperf:tool/tool or kperf:report/exporter"));
+                .with_hint("a plugin must export kperf:workload/generator, kperf:benchmark/benchmark, kperf:tool/tool or kperf:report/exporter"));
         }
         several => {
             return Err(refused
                 .because(
                     "several-worlds",
-                    format!("it is a {} at once", several.join(" and a ")),
+                    format!(
+                        "the component exports several plugin kinds: {}",
+                        several.join(", ")
+                    ),
                 )
-                .with_hint("a plugin is one kind; build one component for each"));
+                .with_hint("build a separate component for each kind"));
         }
     };
     Ok((world, feedback, arrivals))
@@ -378,23 +384,27 @@ fn check_version(
         if exported {
             return Ok(());
         }
-        return Err(forbidden(refused, &asked, "this host has no such package"));
+        return Err(forbidden(
+            refused,
+            &asked,
+            "this host does not provide that package",
+        ));
     };
     if is_compatible(version, offered, exported) {
         return Ok(());
     }
     let (verb, needs) = if exported {
-        ("accepts", "speaks")
+        ("accepts", "exports")
     } else {
-        ("offers", "needs")
+        ("provides", "requires")
     };
     Err(refused
         .because(
             "unknown-version",
-            format!("it {needs} {asked}, this host {verb} {offered}"),
+            format!("the plugin {needs} {asked}, but this host {verb} {offered}"),
         )
         .with_hint(
-            "build the plugin against the WIT of this host, or use a host of the plugin's generation",
+            "build the plugin against the WIT of this host, or use a host version that supports the plugin's interface",
         ))
 }
 
@@ -442,14 +452,14 @@ fn check_imports(
                 return Err(forbidden(
                     refused,
                     &shown,
-                    &format!("the world {world} does not offer it"),
+                    &format!("this interface is not available in the {world} world"),
                 ));
             }
         } else if interface.starts_with("wasi:http/") {
             return Err(forbidden(
                 refused,
                 &shown,
-                "plugins have no network: the host sends the requests; JavaScript authors disable \
+                "plugins have no network access: the host sends the requests; for JavaScript, disable \
                  the features `http` and `fetch-event` of componentize-js",
             ));
         } else if interface.starts_with("wasi:") && version != "0.2" && !version.starts_with("0.2.")
@@ -457,7 +467,7 @@ fn check_imports(
             return Err(forbidden(
                 refused,
                 &shown,
-                "this host offers WASI 0.2 and no later one; build it for wasm32-wasip2",
+                "this host supports only WASI 0.2; build the plugin for wasm32-wasip2",
             ));
         } else if WASI.contains(&interface) {
             wasi.push(import.clone());
@@ -465,7 +475,7 @@ fn check_imports(
             return Err(forbidden(
                 refused,
                 &shown,
-                "plugins get their world and an empty WASI 0.2, nothing else",
+                "plugins may import only the interfaces of their world and a sandboxed WASI 0.2",
             ));
         }
     }
@@ -475,7 +485,7 @@ fn check_imports(
 
 fn forbidden(refused: &Refusal<'_>, import: &str, advice: &str) -> PluginError {
     refused
-        .because("forbidden-import", format!("it imports {import}"))
+        .because("forbidden-import", format!("forbidden import {import}"))
         .with_hint(advice)
 }
 

@@ -92,7 +92,7 @@ impl Budget {
             Level::Error => tracing::error!(target: "plugin", plugin, "{line}"),
         }
         if self.messages_left == 0 {
-            tracing::warn!(target: "plugin", plugin, "has used up its log; further messages are dropped");
+            tracing::warn!(target: "plugin", plugin, "log message limit reached; further messages are dropped");
         }
     }
 }

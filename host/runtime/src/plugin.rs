@@ -77,7 +77,7 @@ impl Runtime {
                 PluginError::new(Details {
                     plugin: "runtime".to_owned(),
                     code: "engine",
-                    message: format!("plugins cannot run here: {error:#}"),
+                    message: format!("cannot start the WebAssembly runtime: {error:#}"),
                     ..Details::default()
                 })
             })?;
@@ -119,7 +119,8 @@ impl Runtime {
         let component = self.compile(&identity, bytes, children.as_ref())?;
         let link = |linker: &Linker<Guest>, withheld: &[&str]| {
             let linker = guest::with_refusals(linker, &component, withheld).map_err(|error| {
-                let message = format!("its imports do not fit this host: {error}");
+                let message =
+                    format!("the plugin's imports are incompatible with this host: {error}");
                 identity.engine_error(Phase::Compile, "link", message, &error)
             })?;
             let prepared = linker.instantiate_pre(&component);
@@ -175,10 +176,10 @@ impl Runtime {
         let code = code.map_err(|why| match why {
             NoAnswer::Refused(why) => {
                 let is_async = why.contains("component model async");
-                let error = refused("invalid-component", format!("it does not compile: {why}"));
+                let error = refused("invalid-component", format!("invalid component: {why}"));
                 if is_async {
                     error.with_hint(
-                        "this host has no asynchronous functions yet; componentize-qjs leaves them out with --sync",
+                        "this host does not support async functions yet; with componentize-qjs, build with --sync",
                     )
                 } else {
                     error
@@ -187,7 +188,7 @@ impl Runtime {
             NoAnswer::TooMuch(what) => refused(
                 "too-much-to-compile",
                 format!(
-                    "compiling it ({} KiB) takes {what}, the limit",
+                    "compilation of the component ({} KiB) exceeded its limit: it used {what}",
                     bytes.len().div_ceil(1 << 10)
                 ),
             ),
@@ -197,7 +198,7 @@ impl Runtime {
             identity.engine_error(
                 Phase::Compile,
                 "invalid-code",
-                "its compiled code cannot be used",
+                "cannot load the compiled code",
                 &error,
             )
         })?;
@@ -250,7 +251,7 @@ impl Runtime {
             return Err((
                 "malformed-identity",
                 format!(
-                    "its name `{}` is not lower-case words joined by `-` or `_` of at most 64 bytes",
+                    "invalid plugin name `{}`: use lower-case words joined by `-` or `_`, at most 64 bytes in total",
                     one_line(&said.name, 80)
                 ),
             ));
@@ -259,7 +260,7 @@ impl Runtime {
             return Err((
                 "malformed-identity",
                 format!(
-                    "its version `{}` is not a semantic version such as 1.2.3",
+                    "invalid plugin version `{}`: expected a semantic version such as 1.2.3",
                     one_line(&said.version, 80)
                 ),
             ));
@@ -268,7 +269,7 @@ impl Runtime {
             return Err((
                 "invalid-schema",
                 format!(
-                    "its configuration schema has {} bytes, the limit is {}",
+                    "the configuration schema has {} bytes, which exceeds the limit of {}",
                     said.config_schema.len(),
                     self.limits.schema_bytes
                 ),
@@ -278,7 +279,7 @@ impl Runtime {
             let why = one_line(&why, 300);
             (
                 "invalid-schema",
-                format!("its configuration schema is {why}"),
+                format!("the configuration schema is {why}"),
             )
         })?;
         Ok((

@@ -54,11 +54,11 @@ impl sink::Host for Guest {
         if self.outputs_open >= limit {
             return Ok(Err(failure(
                 "too-many-outputs",
-                format!("{limit} outputs are open, more are not allowed"),
+                format!("cannot open another output: the limit of {limit} open outputs is reached"),
             )));
         }
         let Some(sinks) = &self.sinks else {
-            return Ok(Err(failure("no-such-sink", "there are no sinks")));
+            return Ok(Err(failure("no-such-sink", "no sinks are available")));
         };
         match sinks.open(&name, &file) {
             Ok(output) => {
@@ -82,11 +82,11 @@ impl sink::Host for Guest {
         if size > limit {
             return Ok(Err(failure(
                 "too-large",
-                format!("a body of {size} bytes is above the limit of {limit}"),
+                format!("the body has {size} bytes, which exceeds the limit of {limit}"),
             )));
         }
         let Some(sinks) = self.sinks.clone() else {
-            return Ok(Err(failure("no-such-sink", "there are no sinks")));
+            return Ok(Err(failure("no-such-sink", "no sinks are available")));
         };
         let mut receipt = sinks.send(&name, request).await;
         if let Ok(receipt) = &mut receipt {
@@ -107,14 +107,14 @@ impl sink::HostOutput for Guest {
             return Ok(Err(failure(
                 "too-large",
                 format!(
-                    "a chunk of {} bytes is above the limit of {limit}",
+                    "the chunk has {} bytes, which exceeds the limit of {limit}",
                     chunk.len()
                 ),
             )));
         }
         let open = self.table.get_mut(&output)?;
         let Some(file) = &mut open.file else {
-            return Ok(Err(failure("closed", "the output is finished")));
+            return Ok(Err(failure("closed", "the output is already finished")));
         };
         let written = file.write(&chunk);
         if written.is_ok() && !chunk.is_empty() && !open.is_written {
@@ -130,7 +130,7 @@ impl sink::HostOutput for Guest {
     ) -> wasmtime::Result<Result<(), Failure>> {
         let open = self.table.get_mut(&output)?;
         let Some(file) = open.file.take() else {
-            return Ok(Err(failure("closed", "the output is finished")));
+            return Ok(Err(failure("closed", "the output is already finished")));
         };
         if open.is_written {
             self.outputs_unfinished -= 1;

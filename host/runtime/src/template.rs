@@ -46,7 +46,7 @@ pub(crate) fn check_all(
     let count = templates.len();
     if count == 0 || count > limits.templates {
         return Err(format!(
-            "it declared {count} templates, 1 to {} are allowed",
+            "the plugin declared {count} templates; expected 1 to {}",
             limits.templates
         ));
     }
@@ -63,11 +63,11 @@ pub(crate) fn check_all(
 fn check(template: wit::Template) -> Result<Template, String> {
     if template.series.trim().is_empty() || template.series.len() > MAX_SERIES_BYTES {
         return Err(format!(
-            "the series name must have 1 to {MAX_SERIES_BYTES} bytes"
+            "the series name must be 1 to {MAX_SERIES_BYTES} bytes long"
         ));
     }
     if template.series.chars().any(char::is_control) {
-        return Err("the series name has control characters".to_owned());
+        return Err("the series name contains control characters".to_owned());
     }
     let method = Method::from_bytes(template.method.as_bytes())
         .ok()
@@ -108,22 +108,25 @@ fn path(path: &str) -> Result<PathAndQuery, String> {
         return Err(format!("the path `{}` does not start with `/`", shown()));
     }
     if path.contains('#') {
-        return Err(format!("the path `{}` has a fragment", shown()));
+        return Err(format!(
+            "the path `{}` must not contain a fragment",
+            shown()
+        ));
     }
     PathAndQuery::try_from(path)
-        .map_err(|error| format!("the path `{}` is not one: {error}", shown()))
+        .map_err(|error| format!("the path `{}` is invalid: {error}", shown()))
 }
 
 fn header(label: &Label) -> Result<(HeaderName, HeaderValue), String> {
     let shown = one_line(&label.key, 60);
-    let name =
-        HeaderName::try_from(&label.key).map_err(|_| format!("`{shown}` is not a header name"))?;
+    let name = HeaderName::try_from(&label.key)
+        .map_err(|_| format!("`{shown}` is not a valid header name"))?;
     if is_hosts_header(&name) && !IMPERSONATED.contains(&name.as_str()) {
-        return Err(format!("the header `{name}` is the host's to set"));
+        return Err(format!("the header `{name}` is reserved for the host"));
     }
     // The message must not contain the value, which may be secret.
     let value = HeaderValue::try_from(&label.value)
-        .map_err(|_| format!("the value of the header `{name}` has bytes that are not allowed"))?;
+        .map_err(|_| format!("the value of the header `{name}` contains invalid bytes"))?;
     Ok((name, value))
 }
 
@@ -138,7 +141,7 @@ fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
                 .hints
                 .iter()
                 .find(|hint| hint.key == "hold-ms")
-                .ok_or("the kind `watch` needs the hint `hold-ms`")?;
+                .ok_or("the kind `watch` requires the hint `hold-ms`")?;
             let hold = hold
                 .value
                 .parse()
@@ -147,7 +150,7 @@ fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
                 .filter(|hold| !hold.is_zero() && *hold <= MAX_HOLD)
                 .ok_or_else(|| {
                     format!(
-                        "the hint `hold-ms` is `{}`, allowed are 1 to {} milliseconds",
+                        "invalid hint `hold-ms` value `{}`: expected 1 to {} milliseconds",
                         one_line(&hold.value, 40),
                         MAX_HOLD.as_millis()
                     )
@@ -155,7 +158,7 @@ fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
             Ok(ExchangeKind::Watch { hold })
         }
         other => Err(format!(
-            "the kind `{}` is not known to this host; it knows request, watch-list and watch",
+            "unknown kind `{}`; this host supports request, watch-list and watch",
             one_line(other, 40)
         )),
     }
@@ -164,7 +167,7 @@ fn kind(template: &wit::Template) -> Result<ExchangeKind, String> {
 fn captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
     if pointers.len() > MAX_CAPTURES {
         return Err(format!(
-            "it captures {} values, at most {MAX_CAPTURES} are allowed",
+            "{} captured values exceed the limit of {MAX_CAPTURES}",
             pointers.len()
         ));
     }
@@ -178,7 +181,7 @@ fn captures(pointers: Vec<String>) -> Result<Vec<String>, String> {
             )),
             Some(name) => HeaderName::try_from(name)
                 .map(|name| format!("{HEADER}{name}"))
-                .map_err(|_| format!("`{}` does not name a header", one_line(&pointer, 100))),
+                .map_err(|_| format!("`{}` has an invalid header name", one_line(&pointer, 100))),
         })
         .collect()
 }

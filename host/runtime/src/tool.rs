@@ -147,7 +147,7 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
             && !program.starts_with(['-', '.']);
         if !is_bare {
             return Err(format!(
-                "the program of its {side}, `{}`, is not a bare name",
+                "the {side} program `{}` must be a bare program name without a path",
                 one_line(program, WORD_BYTES)
             ));
         }
@@ -158,12 +158,12 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
             })
         {
             return Err(format!(
-                "arguments or environment of its {side} cannot be passed to a program"
+                "the {side} arguments or environment contain a NUL byte, or a variable name contains `=`"
             ));
         }
     }
     if plan.ports.iter().any(|port| port.number == 0) {
-        return Err("it names port 0".to_owned());
+        return Err("the plan contains the invalid port 0".to_owned());
     }
     let ready_is_known = plan.ready.is_empty()
         || plan
@@ -176,7 +176,7 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
             .is_some_and(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
     if !ready_is_known {
         return Err(format!(
-            "its `ready` is `{}`; there are connect:PORT, line:TEXT, and nothing",
+            "invalid `ready` value `{}`: expected connect:PORT, line:TEXT or an empty string",
             one_line(&plan.ready, WORD_BYTES)
         ));
     }
@@ -185,11 +185,11 @@ fn check_plan(plan: &ToolPlan) -> Result<(), String> {
 
 fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
     if readings.is_empty() {
-        return Err("the plugin gave neither readings nor an error".to_owned());
+        return Err("the plugin returned neither readings nor an error".to_owned());
     }
     if readings.len() > MOST_READINGS {
         return Err(format!(
-            "the plugin gave {} readings, more than {MOST_READINGS}",
+            "the plugin returned {} readings, which exceeds the limit of {MOST_READINGS}",
             readings.len()
         ));
     }
@@ -201,13 +201,13 @@ fn check_readings(readings: &[ToolReading]) -> Result<(), String> {
             .chain([&reading.name, &reading.unit]);
         if reading.name.is_empty() || words.clone().any(|word| word.len() > WORD_BYTES) {
             return Err(
-                "the plugin gave a reading without a name, or with words that are too long"
+                "the plugin returned a reading with an empty name, or with a name, unit or label that is too long"
                     .to_owned(),
             );
         }
         if !reading.value.is_finite() || reading.value < 0.0 {
             return Err(format!(
-                "the plugin gave {} as the value of {}",
+                "the plugin returned the invalid value {} for {}",
                 reading.value,
                 one_line(&reading.name, WORD_BYTES)
             ));

@@ -48,7 +48,7 @@ pub(crate) fn add_to_linker(
         };
         items += instance.exports(&engine).count();
         if items > MAX_ITEMS {
-            let message = format!("they list more than {MAX_ITEMS} functions and types");
+            let message = format!("the imports declare more than {MAX_ITEMS} functions and types");
             return Err(wasmtime::Error::msg(message));
         }
         let mut is_new = |resource: ResourceType| {
@@ -86,11 +86,11 @@ fn refuse(
 ) -> wasmtime::Result<()> {
     let is_wasi = interface.starts_with("wasi:");
     let why = if is_wasi {
-        "no plugin may use it"
+        "plugins must not use this interface"
     } else {
-        "it may only use that when it runs, not while it describes itself"
+        "this interface is not available during `describe`"
     };
-    let refusal = format!("it called {interface}#{function}: {why}");
+    let refusal = format!("call of {interface}#{function} denied: {why}");
     instance.func_new(function, move |store, signature, _, results| {
         let refused = || wasmtime::Error::msg(refusal.clone());
         // WIT functions have at most one result.

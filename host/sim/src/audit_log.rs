@@ -72,7 +72,7 @@ impl AuditLog {
         event["stage"] = json!(stage);
         event["stageTimestamp"] = json!(text(Timestamp::now()));
         if let Err(error) = self.0.lock().write_all(format!("{event}\n").as_bytes()) {
-            tracing::warn!(%error, "the simulator could not write its audit log");
+            tracing::warn!(%error, "the simulator cannot write its audit log");
         }
     }
 }

@@ -55,7 +55,7 @@ pub(crate) enum BrokenEnd {
 
 /// The error that ends a truncated body.
 #[derive(Debug, thiserror::Error)]
-#[error("the simulator cut this answer short, as its faults ask")]
+#[error("the simulator truncated the response (injected fault)")]
 pub(crate) struct CutShort;
 
 impl Body {

@@ -37,8 +37,8 @@ fn object(value: &Value) -> Cbor {
 }
 
 /// Kubernetes encodes strings as byte strings, because Go strings need not be valid UTF-8.
-fn text(text: &str) -> Cbor {
-    Cbor::Bytes(text.as_bytes().to_vec())
+fn text(string: &str) -> Cbor {
+    Cbor::Bytes(string.as_bytes().to_vec())
 }
 
 fn to_cbor(value: &Value) -> Cbor {
@@ -67,8 +67,12 @@ fn from_cbor(value: Cbor) -> Result<Value, String> {
             let number = i64::try_from(number).map_err(|_| "integer out of range")?;
             Value::Number(number.into())
         }
-        Cbor::Float(number) => Value::Number(Number::from_f64(number).ok_or("not finite")?),
-        Cbor::Bytes(bytes) => Value::String(String::from_utf8(bytes).map_err(|_| "not UTF-8")?),
+        Cbor::Float(number) => {
+            Value::Number(Number::from_f64(number).ok_or("number is not finite")?)
+        }
+        Cbor::Bytes(bytes) => {
+            Value::String(String::from_utf8(bytes).map_err(|_| "string is not valid UTF-8")?)
+        }
         Cbor::Text(text) => Value::String(text),
         Cbor::Array(items) => {
             let items = items.into_iter().map(from_cbor);
@@ -77,14 +81,14 @@ fn from_cbor(value: Cbor) -> Result<Value, String> {
         Cbor::Map(members) => {
             let members = members.into_iter().map(|(key, value)| {
                 let Value::String(key) = from_cbor(key)? else {
-                    return Err("a key that is no text".to_owned());
+                    return Err("map key is not a string".to_owned());
                 };
                 Ok((key, from_cbor(value)?))
             });
             Value::Object(members.collect::<Result<_, String>>()?)
         }
         Cbor::Tag(SELF_DESCRIBED, value) => from_cbor(*value)?,
-        _ => return Err("an unknown tag or value".to_owned()),
+        _ => return Err("unsupported tag or value".to_owned()),
     })
 }
 

@@ -130,20 +130,20 @@ impl Default for Seed {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SeedError {
     #[error(
-        "unknown key {0:?} in the simulator's seed; known are nodes, namespaces, pods, configmaps, secrets, services and kubevirt"
+        "unknown key {0:?} in the simulator's seed; expected nodes, namespaces, pods, configmaps, secrets, services or kubevirt"
     )]
     UnknownKey(String),
-    #[error("{0:?} in the simulator's seed is not of the form key=value")]
+    #[error("invalid entry {0:?} in the simulator's seed: expected key=value")]
     NotAPair(String),
     #[error(
-        "{key}={value} in the simulator's seed: the value must be a whole number from 0 to {max}"
+        "invalid value {key}={value} in the simulator's seed: expected an integer from 0 to {max}"
     )]
     BadCount {
         key: String,
         value: String,
         max: u32,
     },
-    #[error("{key}={value} in the simulator's seed: the value must be true or false")]
+    #[error("invalid value {key}={value} in the simulator's seed: expected true or false")]
     BadSwitch { key: String, value: String },
 }
 

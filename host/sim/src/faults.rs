@@ -77,12 +77,12 @@ pub struct Stall {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FaultsError {
     #[error(
-        "unknown fault {0:?}; known are latency, jitter, capacity, stall, 429, 5xx, reset, goaway, truncate and seed"
+        "unknown fault {0:?}; expected latency, jitter, capacity, stall, 429, 5xx, reset, goaway, truncate or seed"
     )]
     UnknownKey(String),
-    #[error("the fault {0} is given twice")]
+    #[error("the fault {0} is specified more than once")]
     Twice(String),
-    #[error("the fault {key}={value} is not of the form {form}")]
+    #[error("invalid fault {key}={value}: expected the form {form}")]
     BadValue {
         key: String,
         value: String,
@@ -115,7 +115,8 @@ impl FromStr for Faults {
                     let rate = rate.parse().ok();
                     let rate = rate.filter(|rate: &f64| rate.is_finite() && *rate > 0.0);
                     let capacity = rate.zip(share(noise));
-                    let form = "capacity=2000:0.1 with requests a second and a share from 0 to 1";
+                    let form =
+                        "capacity=2000:0.1 with requests per second and a fraction from 0 to 1";
                     let (per_second, noise_share) = capacity.ok_or_else(|| bad(form))?;
                     faults.capacity = Some(Capacity {
                         per_second,
@@ -133,28 +134,28 @@ impl FromStr for Faults {
                 }
                 "429" => {
                     let (part, wait) = value.split_once(':').unwrap_or((value, "1s"));
-                    let form = "429=0.1:1s with a share from 0 to 1";
+                    let form = "429=0.1:1s with a fraction from 0 to 1";
                     faults.too_many_requests_share = share(part).ok_or_else(|| bad(form))?;
                     faults.retry_after = duration(wait).ok_or_else(|| bad(form))?;
                 }
                 "5xx" => {
                     faults.server_error_share =
-                        share(value).ok_or_else(|| bad("5xx=0.01 with a share from 0 to 1"))?;
+                        share(value).ok_or_else(|| bad("5xx=0.01 with a fraction from 0 to 1"))?;
                 }
                 "reset" => {
-                    faults.reset_share =
-                        share(value).ok_or_else(|| bad("reset=0.001 with a share from 0 to 1"))?;
+                    faults.reset_share = share(value)
+                        .ok_or_else(|| bad("reset=0.001 with a fraction from 0 to 1"))?;
                 }
                 "goaway" => {
                     faults.goaway_every = value
                         .parse()
                         .ok()
                         .filter(|n| *n > 0)
-                        .ok_or_else(|| bad("goaway=50 with a number of requests from 1"))?;
+                        .ok_or_else(|| bad("goaway=50 with a request count of at least 1"))?;
                 }
                 "truncate" => {
                     faults.truncate_share = share(value)
-                        .ok_or_else(|| bad("truncate=0.01 with a share from 0 to 1"))?;
+                        .ok_or_else(|| bad("truncate=0.01 with a fraction from 0 to 1"))?;
                 }
                 "seed" => faults.seed = value.parse().map_err(|_| bad("seed=7"))?,
                 other => return Err(FaultsError::UnknownKey(other.to_owned())),

@@ -31,7 +31,7 @@ pub(crate) fn as_object(value: &mut Value) -> &mut Map<String, Value> {
     }
     match value {
         Value::Object(map) => map,
-        _ => unreachable!("made an object above"),
+        _ => unreachable!("the value was replaced by an object above"),
     }
 }
 
@@ -43,7 +43,7 @@ pub(crate) fn list<'a>(map: &'a mut Map<String, Value>, key: &str) -> &'a mut Ve
     }
     match list {
         Value::Array(list) => list,
-        _ => unreachable!("made a list above"),
+        _ => unreachable!("the value was replaced by an array above"),
     }
 }
 

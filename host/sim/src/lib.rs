@@ -71,7 +71,7 @@ use crate::{
 #[derive(Debug, thiserror::Error)]
 pub enum SimError {
     #[error(
-        "the simulator cannot listen on {address}: {source}; choose another address, or port 0 for a free one"
+        "the simulator cannot listen on {address}: {source}; choose another address, or use port 0 for any free port"
     )]
     Listen {
         address: SocketAddr,
@@ -84,7 +84,7 @@ pub enum SimError {
     },
     #[error("the simulator cannot start its threads: {0}")]
     Threads(#[from] std::io::Error),
-    #[error("the simulator cannot make its certificates: {0}")]
+    #[error("the simulator cannot generate its certificates: {0}")]
     Certificates(#[from] rcgen::Error),
     #[error("the simulator cannot set up TLS: {0}")]
     Tls(#[from] rustls::Error),

@@ -131,7 +131,7 @@ pub(crate) async fn accept(
             }
             Err(error) => {
                 // Usually there are too many open files, so wait until some connections have ended.
-                tracing::warn!(%error, "the simulator could not accept a connection");
+                tracing::warn!(%error, "the simulator cannot accept a connection");
                 tokio::time::sleep(std::time::Duration::from_millis(10)).await;
             }
         }

@@ -13,7 +13,7 @@ pub struct Version {
 const OLDEST_MINOR: u32 = 27;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("must be a release of Kubernetes from 1.{OLDEST_MINOR} on, such as 1.36 or 1.36.3")]
+#[error("must be Kubernetes 1.{OLDEST_MINOR} or later, such as 1.36 or 1.36.3")]
 pub struct VersionError;
 
 impl Version {

@@ -27,7 +27,7 @@ impl Host {
         let run = self.session.run();
         let by_hand = format!("`kperf-host cleanup {}`", kperf_text::flag("--run", run));
         if self.benchmark.keep {
-            let message = format!("what the run created was kept; {by_hand} deletes it");
+            let message = format!("cleanup skipped; run {by_hand} to delete the run's objects");
             conclude(Severity::Info, "cleanup/kept", message);
             return false;
         }
@@ -43,8 +43,8 @@ impl Host {
         }
         if report.left_count > 0 {
             let message = format!(
-                "{} objects of the run could not be deleted within {:.0} s; {by_hand} tries again",
-                report.left_count,
+                "cannot delete {} of the run within {:.0} s; run {by_hand} to retry",
+                kperf_text::count(report.left_count, "object"),
                 timeout.as_secs_f64()
             );
             conclude(Severity::Error, "cleanup/left", message);
@@ -65,7 +65,7 @@ pub fn say_clean(report: &CleanReport, run: &RunId, live: &Live) {
     report
         .left
         .iter()
-        .for_each(|left| say(format!("left {left}")));
+        .for_each(|left| say(format!("leftover: {left}")));
     report.errors.iter().for_each(|error| say(error.clone()));
     report
         .notes

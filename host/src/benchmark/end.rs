@@ -117,11 +117,7 @@ impl End {
             Self::Verdict(verdict) => {
                 let (severity, code, by_default) = match verdict.passed {
                     true => (Severity::Info, "benchmark/passed", "the benchmark passed"),
-                    false => (
-                        Severity::Error,
-                        "benchmark/failed",
-                        "the benchmark did not pass",
-                    ),
+                    false => (Severity::Error, "benchmark/failed", "the benchmark failed"),
                 };
                 let message = match &*verdict.message {
                     "" => by_default,
@@ -139,14 +135,15 @@ impl End {
                 let wanted: Vec<Grant> = wanted.filter_map(|text| text.parse().ok()).collect();
                 if details.plugin_code.as_deref() == Some("denied") && !wanted.is_empty() {
                     let flags = access::flags(&wanted);
-                    let message = format!("{name} says that in all it needs {flags}");
+                    let message =
+                        format!("{name} declares that it needs these grants in total: {flags}");
                     conclude(Severity::Info, "access/wanted", message);
                 }
                 failed(details.code, message)
             }
             Self::TimedOut(timeout) => {
                 let message = format!(
-                    "{name} was ended after {:.0} s, the limit of --timeout",
+                    "{name} timed out after {:.0} s (--timeout)",
                     timeout.as_secs_f64()
                 );
                 conclude(Severity::Error, "plugin/timeout", message.clone());

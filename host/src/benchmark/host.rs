@@ -129,10 +129,7 @@ impl Host {
 
     pub(super) fn may_change(&self) -> Result<(), Failure> {
         if self.benchmark.dry_run {
-            return Err(failure(
-                "denied",
-                "this is a dry run, which changes nothing in the cluster",
-            ));
+            return Err(failure("denied", "cannot modify the cluster in a dry run"));
         }
         self.has_begun.store(true, Relaxed);
         Ok(())

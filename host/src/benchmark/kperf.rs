@@ -95,7 +95,7 @@ impl KperfResult {
             .finish(&Arc::new(Reports::new(vec![loads])?))
             .await?;
         let bytes = std::mem::take(&mut *kept.0.lock());
-        String::from_utf8(bytes).context("the exporter wrote no text")
+        String::from_utf8(bytes).context("the exporter's output is not valid UTF-8")
     }
 
     /// Describes the load as a runner group spec: a list for several loads, and null for none.
@@ -194,7 +194,7 @@ impl Sinks for MemorySink {
     }
 
     fn send<'a>(&'a self, _: &'a str, _: Delivery) -> BoxFuture<'a, Result<Receipt, Failure>> {
-        Box::pin(async { Err(failure("wrong-kind", "this is no URL")) })
+        Box::pin(async { Err(failure("wrong-kind", "this sink is not a URL")) })
     }
 }
 

@@ -179,7 +179,12 @@ impl Host {
                 done.send(load.run(begun)).ok();
                 drop(taken);
             })
-            .map_err(|error| failure("failed", format!("no thread for the load: {error}")))?;
+            .map_err(|error| {
+                failure(
+                    "failed",
+                    format!("cannot spawn a thread for the load: {error}"),
+                )
+            })?;
         loads.threads.lock().push((stop.clone(), thread));
         Running::begun(stop, has_begun, outcome, &self.session, Stop::abort).await
     }
@@ -256,20 +261,23 @@ fn wrong(load: &str, why: impl std::fmt::Display) -> Failure {
 fn read(name: &str, text: &str, place: &Path) -> Result<(Profile, Resolved), Failure> {
     if text.len() > MAX_PROFILE_BYTES {
         let mib = MAX_PROFILE_BYTES >> 20;
-        return Err(wrong(name, format!("a profile may have {mib} MiB")));
+        return Err(wrong(
+            name,
+            format!("the profile exceeds the limit of {mib} MiB"),
+        ));
     }
     let read = profile::parse(text, place, false).map_err(|error| wrong(name, error))?;
     let resolved = read.profile.resolve().map_err(|error| wrong(name, error))?;
     if !read.profile.thresholds.is_empty() {
         return Err(wrong(
             name,
-            "thresholds belong to the run: give them in the benchmark's configuration",
+            "thresholds apply to the whole run; set them in the benchmark's configuration",
         ));
     }
     if !read.profile.grants.is_empty() {
         return Err(wrong(
             name,
-            "a plugin cannot grant anything; only the user can, with --grant",
+            "a plugin's profile cannot contain grants; only the user can grant access, with --grant",
         ));
     }
     Ok((read.profile, resolved))

@@ -117,7 +117,7 @@ impl NodesHost for Host {
         if !self.pools.0.lock().contains(&name) {
             return Err(failure(
                 "denied",
-                format!("the run has added no node pool {name:?}, and may delete no other"),
+                format!("cannot delete node pool {name:?}: this run did not create it"),
             ));
         }
         let (cluster, stop) = (self.session.cluster(), self.session.stop());
@@ -140,7 +140,8 @@ impl Host {
                 kperf_text::word(&name)
             );
             if self.benchmark.keep {
-                let message = format!("node pool {name} was kept; {by_hand} deletes it");
+                let message =
+                    format!("cleanup of node pool {name} skipped; run {by_hand} to delete it");
                 self.reported
                     .conclusion(Severity::Info, "cleanup/kept", message);
                 continue;
@@ -155,7 +156,7 @@ impl Host {
             match nodepool::delete(cluster, &name, &options, &stop, &|_: &PoolEvent| {}).await {
                 Ok(_) => live.say(&format!("deleted node pool {name}")),
                 Err(error) => {
-                    let message = format!("{error}; {by_hand} tries again");
+                    let message = format!("{error}; run {by_hand} to retry");
                     live.say(&message);
                     self.reported
                         .conclusion(Severity::Error, "cleanup/left", message);
@@ -191,10 +192,16 @@ impl Host {
                 u64::from(*ready),
                 u64::from(*total),
             ),
-            PoolEvent::Trouble { why } => {
-                (format!("node pool {name}: no node gets ready; {why}"), 0, 0)
-            }
-            PoolEvent::Deleting { left } => (format!("node pool {name}: {left} to go"), 0, 0),
+            PoolEvent::Trouble { why } => (
+                format!("node pool {name}: no node is becoming ready; {why}"),
+                0,
+                0,
+            ),
+            PoolEvent::Deleting { left } => (
+                format!("node pool {name}: deleting, {left} remaining"),
+                0,
+                0,
+            ),
         };
         self.board.step(&what, done, total);
     }

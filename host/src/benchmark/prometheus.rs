@@ -28,7 +28,7 @@ fn of_client(error: ClientError) -> Failure {
 impl PrometheusHost for Host {
     async fn query(&self, expression: String) -> Result<Vec<Sample>, Failure> {
         let Some(prometheus) = &self.prometheus else {
-            let message = "there is no Prometheus to ask; name it with --prometheus URL";
+            let message = "no Prometheus server is configured; set --prometheus URL";
             return Err(failure("not-found", message));
         };
         let asked = async {
@@ -44,7 +44,7 @@ impl PrometheusHost for Host {
         };
         let samples = self.unless_stopped(asked).await?;
         if samples.len() > MAX_SAMPLES {
-            let message = format!("the answer has more than {MAX_SAMPLES} samples");
+            let message = format!("the query result exceeds the limit of {MAX_SAMPLES} samples");
             return Err(failure("too-large", message));
         }
         let samples = samples.into_iter().map(|(labels, value)| Sample {

@@ -330,8 +330,8 @@ impl Reported {
             kept.results.findings.push(report::Finding::warning(
                 "report/left-out",
                 format!(
-                    "the benchmark reported more than a report holds; {} entries were left out",
-                    kept.left_out
+                    "the benchmark exceeded the size limits of the report; dropped {}",
+                    kperf_text::count_as(kept.left_out, "entry", "entries")
                 ),
             ));
         }

@@ -47,7 +47,7 @@ pub(super) fn room(
 ) -> Result<OwnedSemaphorePermit, Failure> {
     let room = Arc::clone(free).try_acquire_owned();
     room.map_err(|_| {
-        let message = format!("{most} {handles} are open, which is the most there can be");
+        let message = format!("too many open {handles}: the limit is {most}");
         failure("too-many", message)
     })
 }
@@ -103,8 +103,8 @@ impl Reading {
         let after = self.servers.scrape().await?;
         let changes = Changes::between(&self.before, &after);
         if changes.instances.is_empty() {
-            let message = "no API server showed its numbers at both ends; behind a load balancer each time another one \
-                           may have answered";
+            let message = "no API server instance was scraped at both the start and the end; behind a load balancer, each scrape may \
+                           have reached a different instance";
             return Err(failure("unreachable", message));
         }
         Ok(changes)
@@ -132,8 +132,8 @@ impl ReadingHandle for Reading {
     async fn answered(&self) -> Result<Vec<Answered>, Failure> {
         let changes = self.changes().await?;
         if !changes.is_whole() {
-            let message = "API servers came, went, restarted or did not answer while their requests were counted: some \
-                           are not in the numbers";
+            let message = "server-side request counts are incomplete: API server instances were added, removed, restarted or \
+                           unreachable during the measurement";
             let reported = &self.servers.reported;
             reported.finding(Severity::Warning, "servers-incomplete", message.to_owned());
         }

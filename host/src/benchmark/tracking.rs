@@ -131,7 +131,7 @@ impl NamedTracker {
         let found = self.milestones.iter().position(|name| name == milestone);
         found.ok_or_else(|| {
             let message = format!(
-                "tracker `{}` has no milestone `{milestone}`; it has {}",
+                "tracker `{}` has no milestone `{milestone}`; its milestones are {}",
                 self.name,
                 self.milestones.join(", ")
             );
@@ -170,7 +170,7 @@ impl NamedTracker {
         }
         let counts = waited.counts;
         let mut message = format!(
-            "tracker `{}`: waited {:.1} s for {count} at `{milestone}`: {} seen, {} there",
+            "tracker `{}`: timed out after {:.1} s waiting for count {count} at `{milestone}`: {} seen, {} present",
             self.name,
             timeout.as_secs_f64(),
             counts.seen,
@@ -183,7 +183,7 @@ impl NamedTracker {
             message.push_str(&format!("; {why}"));
         }
         if let Some(last) = &counts.last_failure {
-            message.push_str(&format!("; the watch last failed with: {last}"));
+            message.push_str(&format!("; last watch error: {last}"));
         }
         Err(failure("timeout", message))
     }

@@ -173,7 +173,8 @@ pub fn of_plugin(
             return;
         }
         Err(error) => {
-            let why = format!("{error}; give one with --set KEY=VALUE or --config FILE");
+            let why =
+                format!("{error}; provide a configuration with --set KEY=VALUE or --config FILE");
             checks.skip("configuration", &why);
             return;
         }
@@ -198,7 +199,7 @@ fn schema(plugin: &Plugin) -> Result<String, String> {
     let keys = keys.and_then(Value::as_object).map_or(0, |keys| keys.len());
     Ok(match keys {
         0 => "takes no configuration".to_owned(),
-        1 => "one key".to_owned(),
+        1 => "1 key".to_owned(),
         keys => format!("{keys} keys"),
     })
 }
@@ -211,10 +212,14 @@ fn unknown_keys(plugin: &Plugin) -> Result<String, String> {
         keys.insert(KEY.to_owned(), Value::Bool(true));
     }
     match plugin.resolve_config(Some(config)) {
-        Err(error) if error.to_string().contains(KEY) => Ok("refused by name".to_owned()),
-        Err(error) => Err(format!("`{KEY}` is refused, but not named: {error}")),
+        Err(error) if error.to_string().contains(KEY) => {
+            Ok("rejected, and the error names the key".to_owned())
+        }
+        Err(error) => Err(format!(
+            "the unknown key `{KEY}` is rejected, but the error does not name it: {error}"
+        )),
         Ok(_) => Err(format!(
-            "`{KEY}` is taken, so that nobody hears of a slip of the pen: set `\"additionalProperties\": false` in the schema"
+            "the schema accepts the unknown key `{KEY}`, so typos go unnoticed; set `\"additionalProperties\": false` in the schema"
         )),
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeMap;
 pub fn key_value(text: &str) -> Result<(String, String), String> {
     match text.split_once('=') {
         Some((key, value)) if !key.is_empty() => Ok((key.to_owned(), value.to_owned())),
-        _ => Err("write KEY=VALUE".to_owned()),
+        _ => Err("expected KEY=VALUE".to_owned()),
     }
 }
 
 /// Parses `KEY=VALUE[,VALUE]`.
 pub fn key_values(text: &str) -> Result<(String, Vec<String>), String> {
-    let wrong = || "write KEY=VALUE[,VALUE]".to_owned();
+    let wrong = || "expected KEY=VALUE[,VALUE]".to_owned();
     let (key, values) = key_value(text).map_err(|_| wrong())?;
     let values: Vec<String> = values.split(',').map(str::to_owned).collect();
     if values.iter().any(String::is_empty) {

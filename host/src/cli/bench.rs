@@ -40,7 +40,7 @@ pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
     let plugin = plugins.load_argument(name).or_exit(Exit::Plugin)?;
     if plugin.world() != World::Benchmark {
         bail_usage!(
-            "`{name}` is {}, not a benchmark; scenarios are {}",
+            "`{name}` is {}, not a benchmark; available scenarios: {}",
             plugin.world().in_words(),
             SCENARIOS.join(", ")
         );
@@ -53,7 +53,7 @@ pub fn run(args: &BenchArgs, live: &Live) -> Result<Exit, Failed> {
         Err(error) => return Ok(super::usage::print(&error)),
     };
     for flag in flags::without_effect(&matches) {
-        live.warn(format_args!("--{flag} means nothing to {name}"));
+        live.warn(format_args!("--{flag} has no effect on {name}"));
     }
     scenario(&plugin, &matches, plugins, live)
 }
@@ -185,7 +185,7 @@ fn kperf_result(
         && let Some(output) = outputs.iter().find(|output| output.destination.is_stdout())
     {
         bail_usage!(
-            "{}: kperf's result goes to stdout; give the output a destination (NAME=FILE), or the result one (--result FILE)",
+            "{}: stdout is already used for the kperf result; write the output to a file (NAME=FILE) or use --result FILE",
             kperf_text::flag("--output", &output.name)
         );
     }

@@ -46,7 +46,7 @@ pub fn run(args: &CleanupArgs, live: &Live) -> Result<Exit, Failed> {
         return Ok(Exit::LeftBehind);
     }
     if report.deleted.is_empty() && !groups.were_there && !pools.were_there {
-        live.say(&format!("run {id}: nothing of it is there"));
+        live.say(&format!("run {id}: no leftover objects found"));
     }
     Ok(Exit::Success)
 }
@@ -83,9 +83,7 @@ struct Became {
 impl Became {
     /// Reports a failed list request. A user who is forbidden to list runner groups or pools cannot have created any.
     fn unknown(run: &RunId, what: &str, failure: &ApiFailure, live: &Live) -> Self {
-        live.say(&format!(
-            "run {run}: {what} of it cannot be looked for: {failure}"
-        ));
+        live.say(&format!("run {run}: cannot list {what}: {failure}"));
         Self {
             were_there: false,
             are_left: failure.code != Code::Forbidden,
@@ -135,8 +133,8 @@ async fn delete_pools(cluster: &Cluster, run: &RunId, timeout: Duration, live: &
         };
         match deleted {
             Ok(deleted) => live.say(&format!(
-                "run {run}: deleted node pool {pool} with {} nodes",
-                deleted.nodes
+                "run {run}: deleted node pool {pool} with {}",
+                kperf_text::count(deleted.nodes, "node")
             )),
             Err(error) => {
                 live.say(&format!("run {run}: {error}"));

@@ -53,7 +53,7 @@ fn with_host_keys(plugin: &Plugin, file: &Path) -> Result<(Value, HostKeys), Fai
             return Ok(Vec::new());
         };
         serde_json::from_value(value)
-            .with_context(|| format!("{}: `{key}` must be a list of texts", file.display()))
+            .with_context(|| format!("{}: `{key}` must be a list of strings", file.display()))
             .or_exit(Exit::Usage)
     };
     let (limits, grants) = (texts("thresholds")?, texts("grants")?);
@@ -106,8 +106,9 @@ pub(super) fn thresholds(place: &str, texts: &[String]) -> Result<Vec<ThresholdS
 pub(super) fn labels(texts: &[String]) -> Result<Vec<(String, String)>, Failed> {
     each(texts, |text| {
         let label = text.split_once('=');
-        let (key, value) = label
-            .with_context(|| format!("{}: not KEY=VALUE", kperf_text::flag("--label", text)))?;
+        let (key, value) = label.with_context(|| {
+            format!("{}: expected KEY=VALUE", kperf_text::flag("--label", text))
+        })?;
         Ok((key.to_owned(), value.to_owned()))
     })
 }
@@ -162,7 +163,7 @@ pub(super) fn set_keys(mut config: Value, sets: &[String]) -> Result<Value, Fail
         config = Value::Object(Map::new());
     }
     let Value::Object(object) = &mut config else {
-        bail_usage!("--set needs a configuration with keys, and there is one without");
+        bail_usage!("cannot apply --set: the configuration is not a mapping of keys to values");
     };
     for set in sets {
         output::assign(object, set)

@@ -241,6 +241,6 @@ fn kind_and_name(text: &str) -> Result<(String, String), String> {
         Some((kind, name)) if !kind.is_empty() && !name.is_empty() => {
             Ok((kind.to_owned(), name.to_owned()))
         }
-        _ => Err("write KIND/NAME, for example Pod/fake-pod".to_owned()),
+        _ => Err("expected KIND/NAME, for example Pod/fake-pod".to_owned()),
     }
 }

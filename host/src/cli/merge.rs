@@ -57,10 +57,10 @@ fn merge_files(args: &MergeArgs, live: &Live) -> Result<Merged, Failed> {
     }
     let merged = outcome
         .merged
-        .with_context(|| format!("none of {all} documents can be merged"));
+        .with_context(|| format!("no report can be merged ({all} rejected)"));
     if merged.is_ok() && bad > 0 && !args.skip_bad {
         return Err(anyhow!(
-            "{bad} of {all} documents cannot be merged; --skip-bad merges the others"
+            "{bad} of {all} reports cannot be merged; use --skip-bad to merge the rest"
         ))
         .or_exit(Exit::Failure);
     }

@@ -7,9 +7,9 @@ use crate::process::exit::{self, Exit, Failed};
 /// Formats an event as a progress line.
 pub fn describe(pool: &str, event: &PoolEvent) -> String {
     match event {
-        PoolEvent::Controllers { count: 1 } => format!("nodepool {pool}: starting its controller"),
+        PoolEvent::Controllers { count: 1 } => format!("nodepool {pool}: starting 1 controller"),
         PoolEvent::Controllers { count } => {
-            format!("nodepool {pool}: starting its {count} controllers")
+            format!("nodepool {pool}: starting {count} controllers")
         }
         PoolEvent::Creating { done, total } => {
             format!("nodepool {pool}: {done} of {total} nodes created")
@@ -17,7 +17,9 @@ pub fn describe(pool: &str, event: &PoolEvent) -> String {
         PoolEvent::Waiting { ready, total } => {
             format!("nodepool {pool}: {ready} of {total} nodes ready")
         }
-        PoolEvent::Trouble { why } => format!("nodepool {pool}: no node gets ready; {why}"),
+        PoolEvent::Trouble { why } => {
+            format!("nodepool {pool}: nodes are not becoming ready; {why}")
+        }
         PoolEvent::Deleting { left } => format!("nodepool {pool}: deleting {left}"),
     }
 }

@@ -100,7 +100,7 @@ fn exporter(
     let (name, destination) = text.split_once('=').unwrap_or((text, "-"));
     if is_url(name) || redact_urls(name) != name {
         bail_usage!(
-            "{}: write the exporter, `=` and the URL, as in --output pushgateway=URL",
+            "{}: expected EXPORTER=URL, for example --output pushgateway=URL",
             flag("--output", redact_urls(text))
         );
     }
@@ -114,7 +114,7 @@ fn exporter(
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Exporter {
         bail_usage!(
-            "{output}: `{}` is a {}; an output needs an exporter (generators and benchmarks go to --plugin)",
+            "{output}: `{}` is a {}, not an exporter; pass generators and benchmarks to --plugin",
             plugin.info().name,
             plugin.world()
         );
@@ -139,7 +139,7 @@ fn exporter(
     let config = plugin
         .resolve_config(config.map(Value::Object))
         .map_err(without_urls)
-        .with_context(|| format!("{output}: its configuration (--output-set)"))
+        .with_context(|| format!("{output}: invalid configuration (--output-set)"))
         .or_exit(Exit::Usage)?;
     Ok(ExportTarget {
         name: name.to_owned(),
@@ -162,10 +162,10 @@ fn check_settings(settings: &[Setting<'_>], outputs: &[ExportTarget]) -> anyhow:
     let names = outputs.iter().map(|one| one.plugin.info().name.as_str());
     let mut names: Vec<&str> = names.collect();
     if names.is_empty() {
-        names.push("that of an --output");
+        names.push("the name of an --output");
     }
     bail!(
-        "{}: no --output has that name; write NAME.KEY=VALUE, and NAME is {}",
+        "{}: no --output has that name; expected NAME.KEY=VALUE, where NAME is {}",
         flag("--output-set", redact_urls(unused.text)),
         names.join(" or ")
     )
@@ -175,11 +175,13 @@ fn check_destinations(outputs: &[ExportTarget]) -> anyhow::Result<()> {
     let is_stdout = |output: &&ExportTarget| output.destination.is_stdout();
     let on_stdout = outputs.iter().filter(is_stdout).count();
     if on_stdout > 1 {
-        bail!("{on_stdout} outputs go to stdout; give all but one a destination (NAME=FILE)");
+        bail!(
+            "{on_stdout} outputs write to stdout, but only one may; give the others a destination (NAME=FILE)"
+        );
     }
     if let Some((one, other)) = same_file(outputs) {
         bail!(
-            "{} and {} go to the same file, {}: the second would take the place of the first",
+            "{} and {} both write to {}; the second would overwrite the first",
             flag("--output", &one.name),
             flag("--output", &other.name),
             other.destination
@@ -224,7 +226,7 @@ fn whole(path: &Path) -> PathBuf {
 /// Applies `a.b=VALUE` to an object. VALUE is parsed as JSON if possible, and is a string otherwise.
 pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<()> {
     let Some((path, text)) = setting.split_once('=') else {
-        bail!("`{setting}` is not KEY=VALUE");
+        bail!("invalid setting `{setting}`: expected KEY=VALUE");
     };
     let value = serde_json::from_str(text).unwrap_or_else(|_| Value::String(text.to_owned()));
     let mut keys: Vec<&str> = path.split('.').collect();
@@ -238,7 +240,7 @@ pub fn assign(object: &mut Map<String, Value>, setting: &str) -> anyhow::Result<
         }
         at = match at.entry(key).or_insert_with(|| Value::Object(Map::new())) {
             Value::Object(inner) => inner,
-            _ => bail!("`{key}` in `{path}` is already set to something that has no keys"),
+            _ => bail!("cannot set `{path}`: `{key}` is not an object"),
         };
     }
     at.insert(last.to_owned(), value);

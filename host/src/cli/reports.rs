@@ -18,10 +18,10 @@ pub fn documents(given: &[PathBuf]) -> Result<Vec<PathBuf>, Failed> {
             continue;
         }
         let mut inside = of_folder(path)
-            .with_context(|| format!("cannot read folder {}", path.display()))
+            .with_context(|| format!("cannot read directory {}", path.display()))
             .or_exit(Exit::Usage)?;
         if inside.is_empty() {
-            bail_usage!("no .json or .json.gz in folder {}", path.display());
+            bail_usage!("no .json or .json.gz files in directory {}", path.display());
         }
         inside.sort();
         documents.append(&mut inside);

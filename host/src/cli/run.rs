@@ -146,8 +146,8 @@ impl RunArgs {
         match &self.profile {
             Some(path) => job::read_profile(path, self.lenient, live),
             None => Err(anyhow!(
-                "there is nothing to run: give a file, or a plugin, for example `kperf-host run --plugin quorum_list --sim`; a \
-                 load profile will do, and a workload of kube-burner, ClusterLoader2 or perfscale-load-generator"
+                "nothing to run: specify a file or a plugin, for example `kperf-host run --plugin quorum_list --sim`; the file \
+                 can be a load profile or a kube-burner, ClusterLoader2 or perfscale-load-generator workload"
             )).or_exit(Exit::Usage),
         }
     }

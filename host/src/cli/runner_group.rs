@@ -72,9 +72,9 @@ pub struct PlaceArgs {
 
 #[derive(Debug, Args)]
 #[command(
-    after_long_help = "A runner group's file has kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
-`ownerReference`, and `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
-`grants`, `readyTimeout` (seconds) and `reportParts` (of 700 KiB).
+    after_long_help = "A runner group file accepts kperf's keys `count`, `loadProfile`, `nodeAffinity`, `serviceAccount` and
+`ownerReference`, plus `name`, `image`, `imagePullPolicy`, `tolerations`, `resources`, `labels`,
+`grants`, `readyTimeout` (seconds) and `reportParts` (700 KiB each).
 
 Examples:
   kperf-host rg run --local 3 --sim --runnergroup examples/runner-groups/lists.yaml
@@ -148,9 +148,9 @@ pub struct StatusArgs {
   kperf-host rg result lists --output kperf-json --output-set kperf-json.format=envelope
   kperf-host rg result --wait=false --output json=result-{group}.json
 
-kperf-json is kperf's flat report of a group here, unless its format is set.
-The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if one was interrupted, 3 if a limit of
-the profile was not kept.
+For this command, kperf-json defaults to kperf's flat group report.
+The exit code is 5 if a plugin failed in a runner, 1 if a runner has no report, 130 if one was interrupted, and 3 if a threshold in
+the profile failed.
 ")]
 pub struct ResultArgs {
     /// Names of the runner groups [default: all].

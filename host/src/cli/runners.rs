@@ -53,15 +53,15 @@ impl RunnersArgs {
 
     fn contradiction(&self, target: &TargetArgs) -> Option<&'static str> {
         match self.runner_image {
-            None if self.runner_flowcontrol.is_some() => {
-                Some("--runner-flowcontrol is for runners in the cluster: give --runner-image too")
-            }
-            Some(_) if self.local => Some(
-                "--local and --runner-image: runners run on this machine or in the cluster, not both",
+            None if self.runner_flowcontrol.is_some() => Some(
+                "--runner-flowcontrol requires --runner-image: it applies only to runners in the cluster",
             ),
-            Some(_) if target.sim.is_some() => {
-                Some("--runner-image: the simulator runs no pods; give --local in its place")
-            }
+            Some(_) if self.local => Some(
+                "--local and --runner-image cannot be used together: runners run either locally or in the cluster",
+            ),
+            Some(_) if target.sim.is_some() => Some(
+                "--runner-image cannot be used with --sim: the simulator does not run pods; use --local instead",
+            ),
             _ => None,
         }
     }

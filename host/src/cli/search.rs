@@ -36,7 +36,7 @@ pub fn run(args: &SearchArgs, live: &Live) -> Result<Exit, Failed> {
     let config = search.resolve_config(Some(config)).or_exit(Exit::Usage)?;
     let runners = args.runners_at.placement(&args.target)?;
     if args.runners > 1 && runners.is_none() {
-        bail_usage!("--runners: say where they run, with --local or --runner-image");
+        bail_usage!("--runners requires --local or --runner-image");
     }
     let access = benchmark_access(&search, true, &HostKeys::default(), &args.grants.grants)?;
     let outputs = output::prepare(&args.output, &mut plugins)?;
@@ -82,11 +82,11 @@ const LONGEST_GROWTH: Duration = Duration::from_secs(2100);
   kperf-host search --grow machine.yaml --condition Ready --kubeconfig ~/.kube/config
   kperf-host search mix.yaml --rate 50 --grow nodes --kubeconfig ~/.kube/config
 
-The rate, or with --grow the number of things, doubles as long as all limits hold, and then closes in. A step lasts 5 s, or up to 60 s where your limits need it: for ten
-requests beyond their highest percentile, as fewer would be chance, and for twice the time that they let an answer take. Requests
-that pile up are too many as well, even if no limit is missed yet. A rate that is missed is tried again before it bounds the answer.
-There are as many clients as a rate needs, unless --client says how many. The exit code is 3 when there is no answer: the limits hold
-nowhere or everywhere, this machine was the limit, or the time was up before the highest rate was known within 10 %.
+The rate (with --grow, the count) doubles while all thresholds pass, and the search then narrows the range. A step lasts 5 s, or up to 60 s
+if the thresholds require it: long enough for ten samples above their highest percentile, and for twice their latency limit. A step
+also fails if a backlog builds up, even if all thresholds still pass. A failed rate is retried before it becomes the upper bound.
+The number of clients scales with the rate unless --client is set. The exit code is 3 if the result is inconclusive: the thresholds pass
+at every rate or at none, the load generator was saturated, or the search timed out before finding the highest rate to within 10 %.
 ")]
 pub struct SearchArgs {
     /// Load to send: a load profile with one spec, whose rate is overridden, or a pod manifest, to search for the
@@ -168,19 +168,19 @@ impl SearchArgs {
         let load = &self.load;
         ensure!(
             load.rate.is_none() || self.grow.is_some(),
-            "--rate: a search finds the rate; --from and --to say where it looks"
+            "--rate is supported only with --grow: the search varies the rate; use --from and --to to set its range"
         );
         ensure!(
             load.total.is_none(),
-            "--total: a search sends as much as its limits need; --step sets the least length of a step"
+            "--total is not supported: a search sends as many requests as its thresholds need; use --step to set the minimum step duration"
         );
         ensure!(
             load.duration.is_none(),
-            "--duration: --step sets the least length of a step, --timeout the longest time for all"
+            "--duration is not supported: use --step for the minimum step duration, or --timeout to limit the whole search"
         );
         ensure!(
             !load.live,
-            "--live: a search shows its steps in lines; look at one rate with `run --live --rate`"
+            "--live is not supported: a search prints one line per step; use `run --live --rate` to watch a single rate"
         );
         Ok(())
     }
@@ -191,7 +191,9 @@ impl SearchArgs {
         thresholds("--threshold", &self.thresholds)?;
         let (what, mut limits) = if self.file.is_none() && self.plugin.is_none() {
             if let Some(flag) = self.load.given() {
-                bail_usage!("{flag} is for a load: name its profile, or a generator with --plugin");
+                bail_usage!(
+                    "{flag} requires a load: specify a load profile, or a generator with --plugin"
+                );
             }
             (None, Vec::new())
         } else {
@@ -208,7 +210,7 @@ impl SearchArgs {
             Some(What::Requests(profile)) => config["profile"] = profile,
             Some(What::Pods(_)) if self.grow.is_some() => {
                 bail_usage!(
-                    "a pod is nothing to send: with --grow, the file is the load that is sent meanwhile"
+                    "a pod manifest cannot be FILE with --grow: FILE must be the load profile that runs while the count grows"
                 );
             }
             Some(What::Pods(pod)) => config["pod"] = pod,
@@ -224,7 +226,7 @@ impl SearchArgs {
     fn grown(&self, grow: &Path) -> Result<Value, Failed> {
         let is_object = !["nodes", "watchers"].map(Path::new).contains(&grow);
         if !is_object && self.condition.is_some() {
-            bail_usage!("--condition: is for copies of an object, and --grow names no manifest");
+            bail_usage!("--condition requires an object manifest as the value of --grow");
         }
         if grow == Path::new("nodes") {
             return Ok(json!({"nodes": {}}));
@@ -233,12 +235,12 @@ impl SearchArgs {
             return Ok(json!({"watchers": {"version": "v1", "resource": "pods"}}));
         }
         let text = file::read(grow, Kind::PROFILE)
-            .context("--grow: takes `nodes`, `watchers` or the manifest of an object")
+            .context("--grow: expected `nodes`, `watchers` or an object manifest")
             .or_exit(Exit::Usage)?;
         let manifest = profile::yaml_value(&text).or_exit(Exit::Usage)?;
         if !manifest["kind"].is_string() || !manifest["apiVersion"].is_string() {
             bail_usage!(
-                "{}: is not the manifest of one object, with `apiVersion` and `kind`",
+                "{}: expected the manifest of a single object, with `apiVersion` and `kind`",
                 grow.display()
             );
         }
@@ -265,7 +267,7 @@ impl SearchArgs {
             {
                 if let Some(flag) = self.load.given() {
                     bail_usage!(
-                        "{flag} is for loads of requests; this file is a pod, of which so many a second are created"
+                        "{flag} applies only to request loads; this file is a pod manifest, so the search varies the pod creation rate"
                     );
                 }
                 return Ok((What::Pods(pod), Vec::new()));

@@ -42,7 +42,7 @@ impl ServerArgs {
         Ok(match (self.server_metrics, self.server_metrics_interval) {
             (Some(When::Off), Some(_)) => {
                 bail_usage!(
-                    "--server-metrics=off asks for nothing, and --server-metrics-interval for more than the usual; leave out one of them"
+                    "--server-metrics=off and --server-metrics-interval cannot be used together; remove one of them"
                 );
             }
             (Some(When::Off), None) => ServerMetrics::Off,

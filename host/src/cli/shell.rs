@@ -32,7 +32,7 @@ pub fn man(args: &ManArgs) -> Result<Exit, Failed> {
         return Ok(Exit::Success);
     };
     std::fs::create_dir_all(folder)
-        .with_context(|| format!("cannot make folder {}", folder.display()))
+        .with_context(|| format!("cannot create directory {}", folder.display()))
         .or_exit(Exit::Failure)?;
     pages(&whole, folder).or_exit(Exit::Failure)?;
     Ok(Exit::Success)
@@ -58,7 +58,7 @@ pub struct CompletionsArgs {
 pub struct ManArgs {
     /// Write a man page for each command to this directory, creating it if needed. If omitted, the main page is printed
     /// to standard output.
-    #[arg(value_name = "FOLDER")]
+    #[arg(value_name = "DIR")]
     pub folder: Option<PathBuf>,
 }
 

@@ -34,7 +34,7 @@ pub fn run(args: &SimArgs) -> Result<Exit, Failed> {
                 .or_exit(Exit::Failure)?;
             format!("kubeconfig in {}", path.display())
         }
-        None => "--kubeconfig FILE writes a kubeconfig for it".to_owned(),
+        None => "use --kubeconfig FILE to write a kubeconfig".to_owned(),
     };
     terminal::say(format_args!("serving {}; {kubeconfig}", sim.url()));
     let waiter = Waiter::new().or_exit(Exit::Failure)?;
@@ -57,24 +57,24 @@ pub(super) fn config(objects: (&str, &str), faults: (&str, &str)) -> anyhow::Res
 const HELP: &str = "\
 Objects (--objects, and the value of --sim), comma-separated:
   nodes=10        nodes node-<i>
-  namespaces=4    namespaces ns-<i>, besides the four of every cluster
-  pods=250        pods pod-<i> in each ns-<i>, labelled app=sim; pod i runs on node i mod nodes, its
+  namespaces=4    namespaces ns-<i>, in addition to the four system namespaces
+  pods=250        pods pod-<i> in each ns-<i>, labelled app=sim; pod i runs on node i mod nodes, and its
                   container `app` has logs
   configmaps=100  ConfigMaps cm-<i> in each ns-<i>, labelled app=sim
   secrets=0, services=0
-  kubevirt=false  true: the VirtualMachines, VirtualMachineInstances and their replica sets of KubeVirt, which run
+  kubevirt=false  if true, simulate KubeVirt VirtualMachines, VirtualMachineInstances and their replica sets
 
 Faults (--faults, and --sim-faults), comma-separated:
-  latency=5ms     every answer waits so long
-  jitter=2ms      every answer waits a random time below this, besides latency
-  capacity=2000   so many requests a second are answered, the others queue; capacity=2000:0.1 with noise
-  stall=1s@3s     once, 3 s after the first request, all answers are held until 1 s has passed
-  429=0.1:1s      this share is refused with 429 and Retry-After: 1
-  5xx=0.01        this share is answered 500, 503 or 504
-  reset=0.001     this share loses its TCP connection
-  goaway=50       after so many requests a connection says GOAWAY and finishes what is in flight
-  truncate=0.01   this share of bodies ends half way
-  seed=7          seed of all random choices";
+  latency=5ms     delay every response by this long
+  jitter=2ms      add a random delay of up to this long to every response
+  capacity=2000   serve this many requests per second and queue the rest; capacity=2000:0.1 adds noise
+  stall=1s@3s     hold all responses for 1 s, once, starting 3 s after the first request
+  429=0.1:1s      reject this fraction of requests with 429 and Retry-After: 1
+  5xx=0.01        fail this fraction of requests with 500, 503 or 504
+  reset=0.001     reset the TCP connection for this fraction of requests
+  goaway=50       send GOAWAY after this many requests on a connection, and finish in-flight requests
+  truncate=0.01   truncate this fraction of response bodies halfway
+  seed=7          random seed";
 
 fn help() -> String {
     let mut text = format!("{HELP}\n\nDifferences from kube-apiserver:");

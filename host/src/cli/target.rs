@@ -120,7 +120,7 @@ impl TargetArgs {
         if self.token.is_some() {
             WARNED.call_once(|| {
                 warn(
-                    "--token: others on this machine can read the arguments of a process; write the token into a file for --token-file, or into the variable KPERF_TOKEN",
+                    "--token is visible to other users in the process list; use --token-file or the KPERF_TOKEN environment variable instead",
                 );
             });
         }
@@ -192,7 +192,7 @@ impl TargetArgs {
     fn choice_with(&self, token_of_environment: Option<String>) -> anyhow::Result<TargetChoice> {
         if self.kubeconfig.as_deref().is_some_and(is_empty) {
             bail!(
-                "--kubeconfig is empty; give a file, or --in-cluster for the pod's service account"
+                "--kubeconfig is empty; specify a file, or use --in-cluster for the pod's service account"
             );
         }
         if let Some(objects) = &self.sim {
@@ -228,7 +228,7 @@ impl TargetArgs {
             // in-cluster.
             if let Some(context) = &self.context {
                 let flag = kperf_text::flag("--context", context);
-                bail!("{flag}: a pod's service account has no contexts");
+                bail!("{flag}: contexts are not supported with the pod's service account");
             }
             return Ok(TargetSource::InCluster);
         }

@@ -51,7 +51,7 @@ fn validate(
     let has_variables = !args.sets.is_empty() || !args.variables.is_empty();
     if has_variables && !has_templates {
         return Err(anyhow!(
-            "{} has no templates, which --set and --variables are for",
+            "{} has no templates, so --set and --variables do not apply",
             file.display()
         ))
         .or_exit(Exit::Usage);
@@ -60,12 +60,15 @@ fn validate(
         FileKind::RunnerGroup => runner_group(file, args.lenient, plugins, live),
         FileKind::Rules => rules(file, live),
         FileKind::Suite(tests) => {
-            try_out(file, args, "suite whose tests can all be run", live)?;
-            Ok(format!("a suite of {} tests", tests.len()))
+            try_out(file, args, "suite", live)?;
+            Ok(format!(
+                "a suite of {}",
+                kperf_text::count(tests.len(), "test")
+            ))
         }
         FileKind::Workload(workload) => {
             let name = workload.name;
-            try_out(file, args, &format!("{name} that can be run"), live)?;
+            try_out(file, args, &name, live)?;
             Ok(format!("a {name}"))
         }
         FileKind::Profile => load_profile(file, args, plugins, live),
@@ -91,21 +94,21 @@ fn runner_group(
     group.profile.files = Some(Files::none());
     check(&group.profile, plugins, live)?;
     Ok(format!(
-        "a runner group of {}, for `kperf-host rg run --runnergroup`",
-        group.count
+        "a runner group with {}, for `kperf-host rg run --runnergroup`",
+        kperf_text::count(group.count, "runner")
     ))
 }
 
 fn rules(file: &Path, live: &Live) -> Result<String, Failed> {
     let queries = Queries::read(file).or_exit(Exit::Usage)?;
     live.warn_all(&queries.warnings);
-    Ok("rules about metrics, for `kperf-host audit --queries`".to_owned())
+    Ok("Prometheus queries, for `kperf-host audit --queries`".to_owned())
 }
 
 fn try_out(file: &Path, args: &ValidateArgs, valid: &str, live: &Live) -> Result<(), Failed> {
     match dry_run(file, &args.variables, &args.sets, live)? {
         Exit::Success => Ok(()),
-        exit => Err(anyhow!("not a {valid}")).or_exit(exit),
+        exit => Err(anyhow!("invalid {valid}: the dry run failed")).or_exit(exit),
     }
 }
 
@@ -121,7 +124,7 @@ fn load_profile(
     if let Err(error) = job::check_measured(&job::thresholds(&profile)?) {
         let place = profile.place("thresholds");
         live.warn(format!(
-            "{place}: {error}; `run` refuses it unless --queries brings that number"
+            "{place}: {error}; `run` rejects this threshold unless --queries provides the metric"
         ));
     }
     if args.show {
@@ -129,8 +132,9 @@ fn load_profile(
     }
     let entries: usize = profile.specs.iter().map(|spec| spec.entries.len()).sum();
     Ok(format!(
-        "{} spec(s), {entries} request entries",
-        profile.specs.len()
+        "{}, {}",
+        kperf_text::count(profile.specs.len(), "spec"),
+        kperf_text::count_as(entries, "request entry", "request entries")
     ))
 }
 

@@ -112,8 +112,8 @@ pub struct ShapeArgs {
   kperf-host vc nodepool add example --nodes=2000 --cpu=32 --memory=96 --node-labels=team=blue \\
     --affinity=node.kubernetes.io/instance-type=m4.2xlarge,n1-standard-8
 
-Pods run there that tolerate the taint kperf.io/nodepool, best with node affinity to type=kperf-virtualnodes.
-A pool that is there already in the same shape is completed; one of another shape is an error.
+To run on the pool, pods must tolerate the taint kperf.io/nodepool, ideally with node affinity for type=kperf-virtualnodes.
+If the pool exists with the same settings, its missing nodes are added. Different settings are an error.
 ")]
 pub struct AddArgs {
     /// Name of the pool; its nodes are named NAME-<i>.
@@ -180,7 +180,7 @@ fn batches(prefix: &str, size: u32, shape: &ShapeArgs) -> anyhow::Result<Vec<Poo
     let pools = shape.nodes.div_ceil(size).max(1);
     ensure!(
         pools <= MAX_POOLS,
-        "--nodes {} --batch-size {size}: that are {pools} pools, and at most {MAX_POOLS} are made at once",
+        "--nodes {} --batch-size {size} would create {pools} pools, which exceeds the limit of {MAX_POOLS}",
         shape.nodes
     );
     let pool = |index: u32| PoolSpec {

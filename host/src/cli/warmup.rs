@@ -77,8 +77,8 @@ pub fn run(args: &WarmupArgs, live: &Live) -> Result<Exit, Failed> {
 
 #[derive(Debug, Args)]
 #[command(
-    after_long_help = "Makes a pool `warmup` of virtual nodes, runs a Job of many pods on it again and again, and lists pods and
-events meanwhile; then removes all of it. Nothing is done if an API server has enough cores already.
+    after_long_help = "Creates the virtual node pool `warmup`, repeatedly runs a Job with many pods on it while listing pods and
+events, and then deletes everything. Does nothing if an API server already has enough cores.
 
 Examples:
   kperf-host warmup --kubeconfig ~/.kube/config
@@ -138,7 +138,7 @@ async fn cores(resolved: &RunTarget, live: &Live) -> Cores {
     let scrape = Scraper::find(&resolved.server).await.scrape().await;
     for failure in &scrape.failures {
         live.warn(format_args!(
-            "cores of {}: {}",
+            "cannot get the core count of {}: {}",
             failure.instance, failure.error
         ));
     }
@@ -242,12 +242,15 @@ impl Warmed {
         match (self.ready, is_skipped) {
             (true, true) => writeln!(
                 text,
-                "ready: there are {threshold} cores already; nothing was done"
+                "ready: the API server already has at least {threshold} cores; warm-up skipped"
             ),
-            (true, false) => writeln!(text, "ready: there are {threshold} cores now"),
+            (true, false) => writeln!(
+                text,
+                "ready: the API server now has at least {threshold} cores"
+            ),
             (false, _) => writeln!(
                 text,
-                "not ready: {threshold} cores were not reached, and will never be where the size of the server is fixed"
+                "not ready: the API server did not reach {threshold} cores; a control plane of fixed size does not scale up"
             ),
         }
         text.into_text()

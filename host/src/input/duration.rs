@@ -22,7 +22,7 @@ pub fn duration(text: &str) -> Result<Duration, String> {
         let Term { number, unit } = term;
         if unit.is_empty() {
             return Err(format!(
-                "`{text}` has no unit; write for example 100us, 5ms, 90s, 5m"
+                "`{text}` has no unit; expected a duration such as 100us, 5ms, 90s or 5m"
             ));
         }
         // `1m.5s` is more likely a typo than 60.5 seconds.
@@ -30,11 +30,13 @@ pub fn duration(text: &str) -> Result<Duration, String> {
             return Err(format!("`{number}` in `{text}` is not a number"));
         }
         sum += term.seconds().ok_or_else(|| {
-            format!("`{unit}` in `{text}` is not a unit; use ns, us, ms, s, m or h")
+            format!("unknown unit `{unit}` in `{text}`; use ns, us, ms, s, m or h")
         })?;
     }
     if text.is_empty() {
-        return Err("empty; write for example 100us, 5ms, 90s, 5m".to_owned());
+        return Err(
+            "the duration is empty; expected a value such as 100us, 5ms, 90s or 5m".to_owned(),
+        );
     }
     bounded(text, sum)
 }
@@ -47,7 +49,7 @@ fn bounded(text: &str, seconds: f64) -> Result<Duration, String> {
     // Also covers values that are too large for a `Duration`.
     if seconds > longest.as_secs_f64() {
         return Err(format!(
-            "`{text}` is longer than {LONGEST_YEARS} years, the longest time there is here"
+            "`{text}` exceeds the limit of {LONGEST_YEARS} years"
         ));
     }
     Duration::try_from_secs_f64(seconds).map_err(|error| error.to_string())

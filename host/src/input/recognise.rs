@@ -113,7 +113,7 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
     // Reading a pipe here would consume the data before the actual parser runs.
     if std::fs::metadata(path).is_ok_and(|found| found.file_type().is_fifo()) {
         bail!(
-            "{shown} is a pipe, which can be read only once: write it to a file first, or give a load profile with --profile"
+            "{shown} is a pipe, which can be read only once: write it to a file first, or pass a load profile with --profile"
         );
     }
     let text = beginning(path).map_err(|problem| FileError {
@@ -157,7 +157,8 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
             "."
         };
         bail!(
-            "{shown} has audit events on several lines each: they are read one on a line, as `jq -c '{each}' {shown}` writes them"
+            "{shown} has audit events that span several lines; expected one event per line: convert the file with \
+             `jq -c '{each}' {shown}`"
         );
     }
     let nearest = match workload(&keys, plugins)? {
@@ -166,7 +167,7 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
     };
     if has("apiVersion") && has("kind") {
         bail!(
-            "{shown} is a Kubernetes manifest: `kubectl apply -f` creates it; to measure many such objects, name it as the \
+            "{shown} is a Kubernetes manifest: create it with `kubectl apply -f`; to benchmark many such objects, use it as the \
              template of a workload (see examples/workloads)"
         );
     }
@@ -175,22 +176,21 @@ pub fn recognise(path: &Path, plugins: &mut Plugins) -> anyhow::Result<FileKind>
         return Ok(FileKind::Profile);
     }
     match nearest.or_else(|| misspelt(&keys, plugins)) {
-        Some(nearest) => bail!("{shown} is no file that kperf-host knows; {nearest}"),
+        Some(nearest) => bail!("cannot detect the format of {shown}; {nearest}"),
         None if !keys.is_empty() && keys.iter().all(|key| is_variable(key)) => bail!(
-            "{shown} holds variables for templates: give it with `{}`, beside the file whose templates read them",
+            "{shown} contains template variables: pass it with `{}`, together with the file whose templates use them",
             kperf_text::flag("--variables", &shown)
         ),
         None => bail!(
-            "{shown} is no file that kperf-host knows: load profiles have `specs`, runner groups `loadProfile`, workloads \
-             `workloads` (perfscale-load-generator), `steps` (ClusterLoader2) or `jobs` (kube-burner), audit logs an event on \
-             each line"
+            "cannot detect the format of {shown}: expected `specs` (load profile), `loadProfile` (runner group), `workloads` \
+             (perfscale-load-generator), `steps` (ClusterLoader2), `jobs` (kube-burner), or one event per line (audit log)"
         ),
     }
 }
 
 fn log(text: &str) -> Option<Workload> {
     let name = if first_lines(text).any(is_trace) {
-        "trace of requests"
+        "request trace"
     } else if text.lines().any(is_event) {
         "Kubernetes audit log"
     } else {
@@ -238,7 +238,7 @@ fn workload(
             if found > nearest.as_ref().map_or(0, |(most, _)| *most) {
                 let missing = known.keys.iter().find(|key| !keys.contains(key));
                 let missing = missing.map_or("", String::as_str);
-                nearest = Some((found, format!("a {} has `{missing}` too", known.name)));
+                nearest = Some((found, format!("a {} also needs `{missing}`", known.name)));
             }
         }
     }
@@ -266,7 +266,7 @@ fn misspelt(keys: &[String], plugins: &mut Plugins) -> Option<String> {
         .filter(|(distance, key, _)| (1..=2).contains(distance) && key.len() > 3)
         .min_by_key(|(distance, ..)| *distance)
         .map(|(_, key, (meant, name))| {
-            format!("`{key}` may be meant to be `{meant}`, as in a {name}")
+            format!("did you mean `{meant}` (as in a {name}) instead of `{key}`?")
         })
 }
 
@@ -301,7 +301,7 @@ fn found(path: &Path, suite: &Path) -> anyhow::Result<PathBuf> {
         .find(|path| path.is_file())
         .with_context(|| {
             format!(
-                "{}: there is no {}, neither here nor from a folder above the suite",
+                "{}: cannot find {} in the current directory or in any parent directory of the suite",
                 suite.display(),
                 path.display()
             )

@@ -63,19 +63,19 @@ pub fn check(specs: &[PhaseSpec], access: &Access) -> Result<(), Failed> {
     }
     let places: Vec<String> = places.into_iter().collect();
     let mut message = format!(
-        "{}: a plugin that does not come with kperf-host needs a grant for all that it asks of a server.",
+        "{}: a third-party plugin needs a grant for every API request that it makes.",
         places.join(", ")
     );
     if !missing.grants.is_empty() {
         message.push_str(&format!(
-            " To allow what it asks for in a trial, add {}",
+            " To allow the requests seen in a sample, add {}",
             flags(&missing.grants)
         ));
     }
     if !missing.paths.is_empty() {
         let paths: Vec<String> = missing.paths.into_iter().collect();
         message.push_str(&format!(
-            " It also asks for {}, which no grant can allow",
+            " The plugin also requests {}, which no grant can allow",
             paths.join(", ")
         ));
     }
@@ -157,12 +157,12 @@ pub fn listed(grants: &[Grant]) -> Option<String> {
 pub fn needed_elsewhere(noted: &MissingGrants) -> Option<report::Finding> {
     let mut needs = Vec::new();
     if !noted.grants.is_empty() {
-        needs.push(flags(&noted.grants));
+        needs.push(format!("needs {}", flags(&noted.grants)));
     }
     if !noted.paths.is_empty() {
         let paths: Vec<&str> = noted.paths.iter().map(String::as_str).collect();
         needs.push(format!(
-            "nothing of {}, which no grant can allow",
+            "cannot request {}, which no grant can allow",
             paths.join(", ")
         ));
     }
@@ -172,7 +172,7 @@ pub fn needed_elsewhere(noted: &MissingGrants) -> Option<report::Finding> {
     Some(report::Finding::info(
         "access/simulator",
         format!(
-            "everything was allowed, since the simulator was started for this run; on another server it needs {}",
+            "all requests were allowed because the simulator was started for this run; on another server the plugin {}",
             needs.join(", and ")
         ),
     ))

@@ -75,14 +75,14 @@ pub fn check(
         }
     });
     // A DNS lookup cannot be cancelled, so drop the runtime on another thread.
-    let end = std::thread::Builder::new().name("first-look".to_owned());
+    let end = std::thread::Builder::new().name("preflight".to_owned());
     end.spawn(move || drop(waiter)).ok();
     for (entry, what) in missing {
         if !entry.is_from_file {
             return Err(Exit::Usage.because(anyhow!("{}: {what}", entry.place)));
         }
         live.warn(format_args!(
-            "{}: {what}; the server will answer 404",
+            "{}: {what}; the server will respond with 404",
             entry.place
         ));
     }
@@ -130,14 +130,10 @@ async fn missing_of(cluster: &Cluster, method: &str, path: &str) -> Option<Strin
     let is_about_one = request.name.is_some() || request.verb == Verb::Create;
     match request.namespace {
         Some(_) if !resource.namespaced => {
-            return Some(format!(
-                "{plural} are in no namespace; leave `namespace` out"
-            ));
+            return Some(format!("{plural} are cluster-scoped; remove `namespace`"));
         }
         None if resource.namespaced && is_about_one => {
-            return Some(format!(
-                "{plural} are in namespaces; say in which with `namespace`"
-            ));
+            return Some(format!("{plural} are namespaced; set `namespace`"));
         }
         _ => {}
     }
@@ -179,7 +175,7 @@ async fn no_object(
     };
     let there = names(cluster, resource, namespace).await;
     let kind = &resource.kind;
-    Some(format!("there is no {kind} `{name}`{within}; {there}"))
+    Some(format!("{kind} `{name}` not found{within}; {there}"))
 }
 
 /// Returns whether the name of any object starts with `prefix`. `None` if there are too many objects to search.
@@ -205,16 +201,16 @@ async fn no_resource(cluster: &Cluster, version: &str, name: &str) -> Option<Str
         format!("did you mean `{meant}`?")
     } else if let Some(other) = others.next() {
         let (group, version) = (&other.group, &other.version);
-        format!("there is one with group `{group}` and version `{version}`")
+        format!("it exists in group `{group}`, version `{version}`")
     } else {
         match of_version.as_slice() {
             [] if all.is_empty() => return None,
-            [] => "the server has nothing of that version".to_owned(),
-            known => format!("there are {}", known.join(", ")),
+            [] => "the server does not serve that API version".to_owned(),
+            known => format!("available resources: {}", known.join(", ")),
         }
     };
     Some(format!(
-        "there is no resource `{name}` in {version}; {instead}"
+        "resource `{name}` not found in {version}; {instead}"
     ))
 }
 
@@ -251,10 +247,10 @@ async fn names(cluster: &Cluster, resource: &Resource, namespace: &str) -> Strin
             })
             .collect();
         if !found.is_empty() {
-            return format!("there are {}", found.join(", "));
+            return format!("existing objects include {}", found.join(", "));
         }
     }
-    format!("there are no {} at all", resource.plural)
+    format!("no {} exist", resource.plural)
 }
 
 #[cfg(test)]

@@ -77,7 +77,7 @@ impl PhaseRunner {
     /// requests of untrusted plugins. `stop` cancels the attempt.
     #[allow(
         clippy::too_many_arguments,
-        reason = "each is a different thing of the run"
+        reason = "the arguments are unrelated settings of the run"
     )]
     pub fn connect(
         target: &Target,
@@ -102,7 +102,7 @@ impl PhaseRunner {
             && engine.as_ref().is_err_and(ConnectError::is_without_http2)
         {
             say(format_args!(
-                "{description} speaks HTTP/1.1 only, so there is a connection for each client"
+                "{description} supports only HTTP/1.1, so each client uses its own connection"
             ));
             config.protocol = Protocol::Http1;
             engine = connect(target, &config, stop, description)?;
@@ -301,7 +301,7 @@ fn connect(
     std::thread::Builder::new()
         .name("connect".to_owned())
         .spawn(move || done.send(Engine::connect(target, config)).ok())
-        .context("cannot start the thread that connects")
+        .context("cannot start the connection thread")
         .or_exit(Exit::Failure)?;
     loop {
         match connected.recv_timeout(STOP_CHECK) {
@@ -309,7 +309,7 @@ fn connect(
             Err(RecvTimeoutError::Timeout) if !stop.is_stopped() => {}
             Err(RecvTimeoutError::Timeout) => {
                 return Err(Exit::Interrupted.because(anyhow!(
-                    "stopped while connecting to {description}; nothing was sent"
+                    "interrupted while connecting to {description}; nothing was sent"
                 )));
             }
             Err(RecvTimeoutError::Disconnected) => {

@@ -39,7 +39,7 @@ pub fn specs(
         if let Some(one) = with_times.filter(|_| entries.len() > 1) {
             let (place, name) = (&one.place, &one.plugin.info().name);
             return Err(anyhow!(
-                "{place}: {name} gives its requests times of their own, and cannot be mixed with others; give it a spec of its own"
+                "{place}: {name} schedules its own requests and cannot be mixed with other generators; move it to a separate spec"
             ))
             .or_exit(Exit::Usage);
         }
@@ -77,7 +77,8 @@ fn load(
     }
     if !plugin.world().is_generator() {
         return Err(Exit::Usage.because(anyhow!(
-                "{place}: `{name}` is {}; load needs a generator (exporters go to --output, benchmarks to --plugin, tools to net)",
+                "{place}: `{name}` is {}, but a load needs a generator (use exporters with --output, benchmarks with --plugin, \
+                 and tools with `net`)",
                 plugin.world().in_words()
             )));
     }

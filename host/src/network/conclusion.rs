@@ -42,7 +42,7 @@ pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Con
     let mut text = table(run);
     for threshold in &summary.thresholds {
         let measured = threshold.measured.map_or_else(
-            || "nothing was measured".to_owned(),
+            || "not measured".to_owned(),
             |value| Amount::beside(value, threshold.limit, &threshold.unit).to_string(),
         );
         writeln!(
@@ -90,7 +90,7 @@ pub fn conclude(facts: &RunFacts, run: &net::NetworkRun, limits: &Limits) -> Con
 }
 
 fn kept(passed: bool) -> &'static str {
-    if passed { "kept  " } else { "MISSED" }
+    if passed { "PASS" } else { "FAIL" }
 }
 
 /// Names the tolerance, with the pair and the parameters for which it was evaluated.
@@ -120,14 +120,14 @@ fn verdict(check: &net::Check) -> String {
                 |ratio| format!("{:+.1} %", (ratio - 1.0) * 100.0),
             );
             let certain = match difference.ci95 {
-                None => "; a single sample, so no interval".to_owned(),
+                None => "; no confidence interval with a single sample".to_owned(),
                 Some(half) => format!(
                     "; {} from the limit{}",
                     Amount::with_interval(difference.value.abs(), Some(half), unit),
                     if difference.is_certain() == Some(true) {
                         ""
                     } else {
-                        ": uncertain, more samples would tell"
+                        ": uncertain, take more samples"
                     }
                 ),
             };
@@ -195,7 +195,7 @@ fn results(facts: &RunFacts, run: &net::NetworkRun) -> Results {
     for worker in &run.lost {
         results.findings.push(report::Finding::error(
             "network/worker-lost",
-            format!("worker {worker} was lost and did not come back"),
+            format!("worker {worker} was lost and did not reconnect"),
         ));
     }
     results

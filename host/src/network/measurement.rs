@@ -187,7 +187,7 @@ impl Measurement {
         }
         self.check_tolerances().or_exit(Exit::Usage)?;
         if self.samples == 0 {
-            bail_usage!("0 samples: there is nothing to measure");
+            bail_usage!("cannot measure 0 samples; samples must be at least 1");
         }
         Ok(Prepared {
             benchmark: result_name(&plugin),
@@ -215,7 +215,7 @@ impl Measurement {
                 .find(|path| !paths.is_empty() && !paths.contains(path));
             if let Some(path) = left_out {
                 bail!(
-                    "{}: `{path}` is not among the paths to measure, {}; add it to --path",
+                    "{}: `{path}` is not among the paths to measure ({}); add it to --path",
                     flag("--tolerance", tolerance),
                     paths.join(", ")
                 );
@@ -230,15 +230,18 @@ impl Measurement {
         for Axis { parameter, values } in &self.vary {
             let flag = flag("--vary", parameter);
             let is_varied = axes.iter().any(|(known, _)| known == parameter);
-            ensure!(!is_varied, "{flag}: it is varied twice");
+            ensure!(!is_varied, "{flag}: the parameter is varied twice");
             let is_set = self.parameters.contains_key(parameter);
-            ensure!(!is_set, "{flag}: it is set to one value as well");
-            ensure!(!values.is_empty(), "{flag}: it has no values");
+            ensure!(
+                !is_set,
+                "{flag}: the parameter is also set to a fixed value"
+            );
+            ensure!(!values.is_empty(), "{flag}: the parameter has no values");
             if let Some(twice) = (1..values.len())
                 .filter_map(|end| values.get(..=end)?.split_last())
                 .find_map(|(last, before)| before.contains(last).then_some(last))
             {
-                bail!("{flag}: {twice} stands there twice");
+                bail!("{flag}: duplicate value {twice}");
             }
             axes.push((parameter.clone(), values.clone()));
         }
@@ -310,7 +313,7 @@ pub fn load_tool(plugins: &mut Plugins, name: &str) -> Result<Arc<Plugin>, Faile
         .or_exit(Exit::Plugin)?;
     if plugin.world() != World::Tool {
         bail_usage!(
-            "{flag}: it is {}, not a tool; `plugin list` shows the tools",
+            "{flag}: the plugin is {}, not a tool; `plugin list` shows the tools",
             plugin.world().in_words()
         );
     }

@@ -14,6 +14,6 @@ pub fn progress_line(progress: Progress<'_>) -> Option<String> {
                 task.key, task.state, error.class, error.message
             ),
         },
-        Progress::Lost { worker } => format!("worker {worker} is lost"),
+        Progress::Lost { worker } => format!("worker {worker} was lost"),
     })
 }

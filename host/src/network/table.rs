@@ -30,7 +30,7 @@ pub fn table(run: &net::NetworkRun) -> Page {
     for (path, variant) in groups {
         let samples = match cells.most_samples(path, variant) {
             0 | 1 => String::new(),
-            samples => format!(": mean of {samples} samples ±95 % interval"),
+            samples => format!(": mean of {samples} samples ±95 % confidence interval"),
         };
         writeln!(
             out,

@@ -28,7 +28,7 @@ const CHECKPOINT_TIMEOUT: Duration = Duration::from_secs(5);
 const SHUTDOWN_GRACE: Duration = Duration::from_secs(12);
 /// Time that sending intervals to a URL may take after a signal. File outputs are blocked meanwhile.
 const INTERVALS_GRACE: Duration = Duration::from_secs(2);
-const CANCELLED: &str = "no response in time after the run was interrupted";
+const CANCELLED: &str = "timed out waiting for a response after the run was interrupted";
 
 /// One `--output`: an exporter, its configuration and its destination.
 #[derive(Clone)]
@@ -54,7 +54,7 @@ impl ExportTarget {
     pub fn check(&self) -> Result<(), Failed> {
         self.destination.check().map_err(|failure| {
             Exit::Usage.because(anyhow!(
-                "{}: {}; name another place",
+                "{}: {}; choose another destination",
                 kperf_text::flag("--output", &self.name),
                 failure.message
             ))
@@ -116,12 +116,12 @@ impl Exports {
         let thread = std::thread::Builder::new()
             .name("exporters".to_owned())
             .spawn(move || work(outputs, &run_id, &labels, &begun, inbox))
-            .context("cannot start the thread of the exporters")
+            .context("cannot start the exporter thread")
             .or_exit(Exit::Failure)?;
         exports.thread = Some(thread);
         wait_begun
             .recv()
-            .context("the thread of the exporters ended before it began")
+            .context("the exporter thread exited during startup")
             .or_exit(Exit::Failure)?
             .or_exit(Exit::Plugin)?;
         Ok(exports)
@@ -164,7 +164,7 @@ impl Exports {
         self.messages
             .send(Message::Finish(Box::new(report), runs))
             .ok();
-        let panicked = |_| Delivered::none("the thread of the exporters panicked".to_owned());
+        let panicked = |_| Delivered::none("the exporter thread panicked".to_owned());
         thread.join().unwrap_or_else(panicked)
     }
 }
@@ -269,7 +269,7 @@ impl Open {
         }
         if let Err(failure) = sinks.reach().await {
             terminal::warn(format_args!(
-                "output {}: {}; if that stays so, the report is kept in a file",
+                "output {}: {}; if this persists, the report will be saved to a file",
                 output.name, failure.message
             ));
         }
@@ -392,7 +392,7 @@ async fn finish(open: Vec<Open>, reports: Vec<report::Report>) -> Delivered {
     let reports = match Reports::new(reports) {
         Ok(reports) => Arc::new(reports),
         Err(error) => {
-            return Delivered::none(format!("the report cannot be written as JSON: {error}"));
+            return Delivered::none(format!("cannot serialise the report as JSON: {error}"));
         }
     };
     // Write files first, so that an unresponsive server cannot block them.
@@ -434,11 +434,11 @@ pub fn keep(report: &report::Report) -> String {
         Some(path) => {
             let path = kperf_text::word(path.to_string_lossy());
             format!(
-                "the report is kept in {path}; `merge {path} --output …` delivers that of a load again"
+                "the report was saved to {path}; for a load run, `merge {path} --output …` exports it again"
             )
         }
         None => {
-            "the report is lost: neither this folder nor that for temporary files can be written"
+            "the report is lost: neither the current directory nor the temporary directory is writable"
                 .to_owned()
         }
     }

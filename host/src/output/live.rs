@@ -182,7 +182,7 @@ impl Live {
             if elapsed < SHORTEST_LOOK_SECONDS {
                 continue;
             }
-            let mut text = format!("{:>9.0}/s answered", point.requests / elapsed);
+            let mut text = format!("{:>9.0}/s served", point.requests / elapsed);
             if let Some(cpu) = point.cpu_seconds {
                 text.push_str(&format!("  {:.2} cores", cpu / elapsed));
             }

@@ -40,16 +40,16 @@ pub enum Destination {
 pub enum DestinationError {
     /// Nothing after the `=`.
     #[error(
-        "the destination is empty: give a file, a directory (ending in /), an http(s) URL, or - for stdout"
+        "the destination is empty: expected a file, a directory (ending in /), an http(s) URL, or - for stdout"
     )]
     Empty,
     /// An unsupported URL scheme.
     #[error(
-        "`{0}://` is not a destination: give a file, a directory (ending in /), an http(s) URL, or - for stdout"
+        "unsupported scheme `{0}://`: expected a file, a directory (ending in /), an http(s) URL, or - for stdout"
     )]
     Scheme(String),
     /// An invalid URL. The message does not quote the URL, which may contain credentials.
-    #[error("the destination URL cannot be used: {0}")]
+    #[error("invalid destination URL: {0}")]
     Url(String),
 }
 
@@ -176,7 +176,7 @@ impl ExporterSink {
             return Ok(&self.destination);
         }
         let message = format!(
-            "there is no destination `{name}`; the only one is `{}`",
+            "unknown destination `{name}`; the only destination is `{}`",
             Self::NAME
         );
         Err(failure("no-such-sink", message))
@@ -192,7 +192,7 @@ impl Sinks for ExporterSink {
             }
             (Destination::Directory(path), "") => {
                 let message = format!(
-                    "{} is a directory, and this exporter writes a single file: name the file",
+                    "{} is a directory, but this exporter writes a single file; specify a file name",
                     path.display()
                 );
                 Err(failure("wrong-kind", message))
@@ -202,12 +202,12 @@ impl Sinks for ExporterSink {
                 Ok(Box::new(file::File::create(&path, &self.allowance)?))
             }
             (other @ (Destination::Stdout | Destination::File(_)), file) => {
-                let message = format!("{other} is not a directory: it has no file {file:?} in it");
+                let message = format!("cannot create file {file:?} in {other}: not a directory");
                 Err(failure("wrong-kind", message))
             }
             (Destination::Http(http), _) => {
                 let message = format!(
-                    "{http} is a URL: it takes deliveries, not a file; give a path or - instead"
+                    "{http} is a URL, but this exporter writes a file; specify a path or - instead"
                 );
                 Err(failure("wrong-kind", message))
             }
@@ -228,7 +228,7 @@ impl Sinks for ExporterSink {
                     .map_err(|error| error.into_failure(to)),
                 other => {
                     let message = format!(
-                        "{other} is not a URL: nothing can be sent there; give http(s)://…"
+                        "{other} is not a URL, but this exporter sends HTTP requests; specify an http(s) URL instead"
                     );
                     Err(failure("wrong-kind", message))
                 }

@@ -23,7 +23,7 @@ pub fn of_core_module(module: &[u8], project: &Path) -> anyhow::Result<Vec<u8>> 
         let kept = fs::read(project.join(kperf_plugins::world_file(name))).ok();
         let world = kept
             .or_else(|| kperf_plugins::world(name))
-            .with_context(|| format!("no world {name}"))?;
+            .with_context(|| format!("unknown world {name}"))?;
         let section = CustomSection {
             name: WORLD_SECTION.into(),
             data: world.into(),
@@ -51,11 +51,11 @@ impl Known {
     fn read(module: &[u8]) -> anyhow::Result<Self> {
         let mut known = Self::default();
         for payload in Parser::new(0).parse_all(module) {
-            match payload.context("it is no WebAssembly")? {
+            match payload.context("not a WebAssembly module")? {
                 Payload::Version {
                     encoding: Encoding::Component,
                     ..
-                } => bail!("it is a component already"),
+                } => bail!("already a component"),
                 Payload::ExportSection(section) => {
                     for export in section {
                         known.exports.push(export?.name.to_owned());
@@ -93,7 +93,7 @@ impl Known {
             "tool"
         } else {
             bail!(
-                "it exports no interface of kperf-host: `kperf-host plugin new` makes a project that does"
+                "the module exports no kperf-host interface; `kperf-host plugin new` creates a project that does"
             )
         })
     }

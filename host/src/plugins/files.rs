@@ -178,7 +178,7 @@ impl Files {
         Err(failure(
             "denied",
             format!(
-                "no plugin that comes with kperf-host is called `{name}`; a file is named by its path, as ./{name}"
+                "unknown built-in plugin `{name}`; to use a file, write its path, such as ./{name}"
             ),
         ))
     }
@@ -192,7 +192,9 @@ impl Files {
         let name = name.escape_debug();
         Err(failure(
             "denied",
-            format!("`{name}` may not be fetched: a benchmark names its plugins by their files"),
+            format!(
+                "`{name}` may not be fetched: a third-party benchmark must refer to its plugins by file path"
+            ),
         ))
     }
 
@@ -200,9 +202,9 @@ impl Files {
         let beside = self.beside.as_deref().filter(|_| self.is_bundled);
         self.chosen.as_deref().or(beside).ok_or_else(|| {
             let why = if self.beside.is_none() {
-                "runners of a group have no files of this machine"
+                "the runners of a group have no access to local files"
             } else {
-                "name the folder of what this plugin may read with --files DIR"
+                "use --files DIR to give this plugin access to a directory"
             };
             failure("denied", format!("`{shown}` may not be read: {why}"))
         })
@@ -234,7 +236,11 @@ fn found(folder: &Path, path: &Path, shown: &str) -> Result<PathBuf, Failure> {
             Err(_) => continue,
         };
         let Ok(below) = real_path.strip_prefix(&real_folder) else {
-            return Err(outside(folder, shown, "leads elsewhere"));
+            return Err(outside(
+                folder,
+                shown,
+                "resolves to a path outside the allowed directory",
+            ));
         };
         // A configuration may be in a home directory, next to credentials.
         if below.components().any(|part| is_hidden(&part)) {

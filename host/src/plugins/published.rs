@@ -30,7 +30,7 @@ pub struct Published {
 /// Reads the list in a file, or else the project's list that was embedded at build time.
 pub fn read(list: Option<&Path>) -> anyhow::Result<Vec<Published>> {
     let Some(path) = list else {
-        return parse(OF_PROJECT).context("the list of published plugins");
+        return parse(OF_PROJECT).context("cannot parse the built-in list of published plugins");
     };
     let text = file::read(path, Kind::CONFIGURATION)?;
     parse(&text).with_context(|| path.display().to_string())
@@ -61,7 +61,10 @@ mod tests {
         assert!(names.is_sorted_by(|one, next| one < next));
         for entry in entries {
             let name = entry.name;
-            assert!(kperf_plugins::find(&name).is_none(), "{name} is bundled");
+            assert!(
+                kperf_plugins::find(&name).is_none(),
+                "{name} is a built-in plugin"
+            );
         }
     }
 }

@@ -120,8 +120,8 @@ impl<'a> Fetching<'a> {
 
     /// Returns the digest and the bytes of a manifest.
     async fn manifest(&mut self, reference: &Reference) -> anyhow::Result<(String, Vec<u8>)> {
-        let kept = |kept: &Kept, digest: String| {
-            let manifest = kept.blob(&digest, MAX_MANIFEST_BYTES)?;
+        let kept = |cache: &Kept, digest: String| {
+            let manifest = cache.blob(&digest, MAX_MANIFEST_BYTES)?;
             Some((digest, manifest))
         };
         let digest = reference.digest.clone();
@@ -141,7 +141,7 @@ impl<'a> Fetching<'a> {
         match last.and_then(|digest| kept(&self.kept, digest)) {
             Some((digest, manifest)) if matches!(error, RegistryError::Unreachable { .. }) => {
                 terminal::say(format_args!(
-                    "{reference}: {error}; what it was when last asked is used: {digest}"
+                    "{reference}: {error}; using the cached version {digest}"
                 ));
                 Ok((digest, manifest))
             }

@@ -25,42 +25,39 @@ pub enum Exit {
 impl Exit {
     /// The meaning of each code, for `--help` and the README.
     pub const TABLE: &[(Exit, &str)] = &[
-        (Exit::Success, "everything that was asked for was done"),
-        (
-            Exit::Failure,
-            "something failed that has no code of its own",
-        ),
+        (Exit::Success, "success"),
+        (Exit::Failure, "an error that has no more specific code"),
         (
             Exit::Usage,
-            "bad flags, profile or plugin configuration; nothing was run",
+            "invalid flags, profile or plugin configuration; nothing was run",
         ),
         (
             Exit::Missed,
-            "a limit was not kept, a benchmark did not pass, or there is too little evidence for an answer",
+            "a threshold failed, a benchmark did not pass, or the result is inconclusive",
         ),
         (
             Exit::Target,
-            "the target could not be resolved, reached or authenticated, or was away for longer than `--max-outage`",
+            "the target could not be resolved, reached or authenticated, or was unreachable for longer than `--max-outage`",
         ),
         (
             Exit::Plugin,
-            "a plugin could not be loaded, or failed; what was measured is in the report",
+            "a plugin could not be loaded, or failed; the report has the results so far",
         ),
         (
             Exit::Output,
-            "the run is fine, but an output could not be delivered",
+            "the run succeeded, but an output could not be written",
         ),
         (
             Exit::LeftBehind,
-            "objects of the run could not be deleted; `cleanup --run ID` tries again",
+            "leftover objects could not be deleted; retry with `cleanup --run ID`",
         ),
         (
             Exit::NoResult,
-            "`net parse`: the output holds no result; the error's class is on standard output",
+            "`net parse`: the output contains no result; the error class is on standard output",
         ),
         (
             Exit::Interrupted,
-            "ended early by Ctrl-C, SIGTERM, a closed terminal or the `--timeout` of a load; what was measured is in the report",
+            "interrupted by Ctrl-C, SIGTERM, a closed terminal or the `--timeout` of a load; the report has the results so far",
         ),
     ];
 

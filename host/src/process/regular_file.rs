@@ -15,7 +15,7 @@ pub(crate) fn open(path: &Path) -> Result<File> {
         .custom_flags(nix::libc::O_NONBLOCK | nix::libc::O_NOFOLLOW)
         .open(path)?;
     if !file.metadata()?.is_file() {
-        return Err(Error::other("it is not a file"));
+        return Err(Error::other("not a regular file"));
     }
     Ok(file)
 }
@@ -29,7 +29,7 @@ pub(crate) fn content(file: File, max_bytes: u64) -> Result<Vec<u8>> {
     let found = file.metadata()?;
     if found.len() > max_bytes {
         let mib = max_bytes >> 20;
-        let why = format!("it has more than {mib} MiB");
+        let why = format!("the file exceeds the limit of {mib} MiB");
         return Err(Error::new(ErrorKind::FileTooLarge, why));
     }
     // Read at most the reported size: files that the kernel generates, such as those in /proc, have size 0 and may

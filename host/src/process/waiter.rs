@@ -23,7 +23,7 @@ impl Waiter {
 
     fn made_by(mut builder: Builder) -> anyhow::Result<Self> {
         let runtime = builder.enable_all().build();
-        Ok(Self(runtime.context("cannot start asynchronous work")?))
+        Ok(Self(runtime.context("cannot start the async runtime")?))
     }
 
     pub fn wait<T>(&self, work: impl Future<Output = T>) -> T {
@@ -31,7 +31,7 @@ impl Waiter {
         self.wait_for(pin!(async { result = Some(work.await) }));
         match result {
             Some(result) => result,
-            None => unreachable!("work that is done has a result"),
+            None => unreachable!("a completed future has a result"),
         }
     }
 

@@ -113,7 +113,7 @@ pub fn check_measured(limits: &[ThresholdSpec]) -> anyhow::Result<()> {
     for limit in limits {
         if let Some(metric) = limit.unknown_to_loads() {
             bail!(
-                "the threshold `{}` can never be kept: a load measures no `{metric}`, but response, service and errors, and the numbers {}",
+                "the threshold `{}` can never pass: a load does not measure `{metric}`; it measures response, service, errors, {}",
                 limit.expression(),
                 OF_LOADS.join(", ")
             );

@@ -190,7 +190,7 @@ fn timed_out(timeout: Duration) -> report::Finding {
     report::Finding::error(
         TIMED_OUT,
         format!(
-            "the load was ended after {:.0} s, the limit of --timeout",
+            "the load timed out after {:.0} s (--timeout)",
             timeout.as_secs_f64()
         ),
     )

@@ -104,14 +104,14 @@ fn listen() {
         shutdown::request();
         run().stop();
         tokio::spawn(exit_if_setup_hangs());
-        say("stopping: waiting for what is in flight; once more to give it up, results are kept");
+        say("stopping: waiting for in-flight requests; interrupt again to abort them (results are still saved)");
         signals.next().await;
         run().abort();
-        say("giving up what is in flight; once more to end without results");
+        say("aborting in-flight requests; interrupt again to exit without results");
         signals.next().await;
         if let Some(run) = &*CLEANED.lock() {
             say(format_args!(
-                "run {run}: its clean-up is cut short, and objects of it may be left; `kperf-host cleanup {}` deletes them",
+                "run {run}: cleanup was interrupted, so leftover objects may remain; delete them with `kperf-host cleanup {}`",
                 kperf_text::flag("--run", run)
             ));
         }

@@ -64,7 +64,7 @@ impl LocalTarget {
                 .context("cannot start the simulator")
                 .or_exit(Exit::Target)?;
             let folder = tempfile::tempdir()
-                .context("cannot make a folder for the simulator's kubeconfig")
+                .context("cannot create a directory for the simulator's kubeconfig")
                 .or_exit(Exit::Failure)?;
             let kubeconfig = folder.path().join("kubeconfig");
             write_private(&kubeconfig, sim.kubeconfig().as_bytes())
@@ -144,15 +144,16 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
     let folder = tempfile::Builder::new()
         .prefix(FOLDER_PREFIX)
         .tempdir()
-        .context("cannot make a folder for the runners")?;
+        .context("cannot create a directory for the runners")?;
     let of = |name: &str| -> anyhow::Result<PathBuf> {
         let path = folder.path().join(name);
-        std::fs::create_dir(&path).with_context(|| format!("cannot make {}", path.display()))?;
+        std::fs::create_dir(&path).with_context(|| format!("cannot create {}", path.display()))?;
         Ok(path)
     };
     let (given, left, logs) = (of("group")?, of("store")?, of("logs")?);
     group.bundle.write(&given)?;
-    let program = std::env::current_exe().context("cannot find this program")?;
+    let program =
+        std::env::current_exe().context("cannot determine the path of this executable")?;
     // All runners share the cores of this machine.
     let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
     let shards = (cores / plan.count.max(1) as usize).max(1);
@@ -183,7 +184,11 @@ fn start(group: &Group, target: &LocalTarget, plan: &Plan) -> anyhow::Result<Loc
             .args(&target.arguments)
             .envs(target.environment.iter().map(|(key, value)| (key, value)))
             .stdin(Stdio::null())
-            .stdout(output.try_clone().context("cannot keep a log")?)
+            .stdout(
+                output
+                    .try_clone()
+                    .context("cannot redirect the runner's output to its log file")?,
+            )
             .stderr(output);
         // Ctrl-C in the terminal would also reach the runners. In their own process group, they only receive signals
         // from this process.
@@ -240,7 +245,7 @@ impl Locally {
             let all = self.runners.len();
             if (ready, over) != said && (ready == all || over == all) {
                 say(&format!(
-                    "{}: {ready} of {} runners ready, {over} over",
+                    "{}: {ready} of {} runners ready, {over} finished",
                     self.plan.name,
                     self.runners.len()
                 ));
@@ -254,7 +259,7 @@ impl Locally {
                 None if stop.is_stopped() || is_late => {
                     if is_late {
                         say(&format!(
-                            "{}: not over within {} s; its runners are stopped and report what they have",
+                            "{}: timed out after {} s; stopping the runners, which will report their results so far",
                             self.plan.name,
                             within.unwrap_or_default().as_secs()
                         ));

@@ -62,7 +62,7 @@ impl Outcome {
             .collect();
         let clocks = self.clocks.map(|text| format!("; {text}"));
         Err(anyhow!(
-            "no runner of group {} has a report: {}{}",
+            "no runner of group {} delivered a report: {}{}",
             self.plan.name,
             why.join("; "),
             clocks.unwrap_or_default()
@@ -130,8 +130,8 @@ impl Gathering {
         self.note_clock(&runner);
         let was_ready = matches!(runner.end, End::Silent { was_ready: true });
         let ended = match (was_ready, is_over || known.is_some()) {
-            (true, true) => "ended without a report",
-            (false, true) => "was never ready",
+            (true, true) => "exited without a report",
+            (false, true) => "never became ready",
             (_, false) => "has no report yet",
         };
         let (name, node, why) = match known {
@@ -165,7 +165,7 @@ impl Gathering {
             .filter_map(|text| {
                 ThresholdSpec::parse(text)
                     .with_context(|| text.clone())
-                    .inspect_err(|error| tracing::warn!("threshold not judged: {error:#}"))
+                    .inspect_err(|error| tracing::warn!("threshold not evaluated: {error:#}"))
                     .ok()
             })
             .collect();
@@ -197,8 +197,8 @@ fn differing(clocks: &[(String, i64)]) -> Option<String> {
     (apart > CLOCKS_APART_MS).then(|| {
         let seconds = |ms: i64| ms as f64 / 1000.0;
         format!(
-            "the clocks of the runners differ by some {:.1} s, and with them the moments at which they began: that of \
-             {before} is {:+.1} s from the API server's, that of {behind} {:+.1} s; set the clocks of their nodes",
+            "the clocks of the runners differ by about {:.1} s, and so do their start times: relative to the API server, \
+             {before} is {:+.1} s and {behind} is {:+.1} s; synchronise the clocks of their nodes",
             apart as f64 / 1000.0,
             seconds(*most),
             seconds(*least)

@@ -72,7 +72,7 @@ pub fn run(mut runner: Runner, live: Live) -> Result<Exit, Failed> {
     }
     // Not in the system's temporary directory: components are large, and the root file system of a pod is read-only.
     std::fs::create_dir_all(&runner.work)
-        .with_context(|| format!("cannot make {}", runner.work.display()))
+        .with_context(|| format!("cannot create {}", runner.work.display()))
         .or_exit(Exit::Failure)?;
     let waiter = Waiter::new().or_exit(Exit::Failure)?;
     let store = store(&runner, &waiter)?;
@@ -100,7 +100,9 @@ pub fn run(mut runner: Runner, live: Live) -> Result<Exit, Failed> {
         Err(failed) => {
             mail.message = failed.to_string();
             if let Err(error) = waiter.wait(store.post(runner.index, &mail)) {
-                say(format_args!("nobody could be told of the failure: {error}"));
+                say(format_args!(
+                    "cannot report the failure to the runner group: {error}"
+                ));
             }
             Err(failed)
         }
@@ -123,7 +125,7 @@ fn end_with(parent: u32, store: Place) {
             std::fs::remove_dir_all(folder).ok();
         }
         say(format_args!(
-            "process {parent} is gone, and with it this runner's group"
+            "parent process {parent} has exited; stopping this runner"
         ));
         std::process::exit(i32::from(Exit::Interrupted as u8));
     };
@@ -131,7 +133,7 @@ fn end_with(parent: u32, store: Place) {
         .name("parent".to_owned())
         .spawn(watch);
     if let Err(error) = watched {
-        tracing::warn!("cannot look after process {parent}: {error}");
+        tracing::warn!("cannot monitor parent process {parent}: {error}");
     }
 }
 
@@ -159,7 +161,7 @@ fn measure(
 ) -> Result<Exit, Failed> {
     if runner.index >= plan.count {
         let (index, count) = (runner.index, plan.count);
-        bail_usage!("there is no runner {index} in a group of {count}");
+        bail_usage!("runner index {index} is out of range for a group of size {count}");
     }
     let (job, specs) = own_job(runner, plan, &live)?;
     mail.clock_ahead_ms = waiter.wait(store.clock_ahead_ms());
@@ -199,7 +201,7 @@ fn own_job(runner: &Runner, plan: &Plan, live: &Live) -> Result<(Job, Vec<PhaseS
     let profile = job::read_profile(&runner.work.join(PROFILE_FILE), false, live)?;
     let mut load = runner.load.clone();
     load.user_agent = HeaderValue::from_str(&runner.name)
-        .with_context(|| format!("the runner's name {:?}", runner.name))
+        .with_context(|| format!("invalid runner name {:?}", runner.name))
         .or_exit(Exit::Usage)?;
     let seed = Some(plan.seed_of(runner.index));
     let target = runner.target.clone();
@@ -250,7 +252,7 @@ async fn deliver(
 ) -> anyhow::Result<()> {
     let path = report_file(&runner.work);
     let report = std::fs::read(&path)
-        .with_context(|| format!("the report was not written: {}", path.display()))?;
+        .with_context(|| format!("cannot read the report {}", path.display()))?;
     own_moment(store.turn(runner.index), stop).await;
     let mail = Mail {
         state: MailState::Done,
@@ -263,11 +265,11 @@ async fn deliver(
     {
         Err(error @ DeliverError::TooLarge { .. }) => {
             let Some(smaller) = without_raw_data(&report, &error) else {
-                return Err(error).context("give the group more room (reportParts)");
+                return Err(error).context("increase `reportParts` in the runner group file");
             };
-            say(format_args!("the report is left without raw data: {error}"));
+            say(format_args!("omitting raw data from the report: {error}"));
             let delivered = store.deliver(runner, room, mail, Some(&smaller)).await;
-            delivered.context("give the group more room (reportParts)")
+            delivered.context("increase `reportParts` in the runner group file")
         }
         delivered => Ok(delivered?),
     }
@@ -295,9 +297,7 @@ fn without_raw_data(report: &[u8], why: &DeliverError) -> Option<Vec<u8>> {
     }
     let finding = Finding::warning(
         "runner-group/raw-data",
-        format!(
-            "the single exchanges are left out of the report: {why}; give the group more (reportParts)"
-        ),
+        format!("raw per-request data was omitted from the report: {why}; increase `reportParts`"),
     );
     report["findings"].as_array_mut()?.push(json!(finding));
     serde_json::to_vec(&report).ok()

@@ -277,7 +277,7 @@ impl Group {
             image: image
                 .with_context(|| {
                     format!(
-                        "runner group {}: there is no image for its pods; give --runner-image, or `image` in its file",
+                        "runner group {}: no image is set for its pods; use --runner-image, or set `image` in its file",
                         self.name
                     )
                 })

@@ -59,7 +59,7 @@ impl Running {
                 match finished(cluster, namespace, name, within, stop, say).await {
                     Ok(_) => Ok(true),
                     Err(late @ LaunchError::TimedOut { .. }) => {
-                        say(&format!("{late}; what there is by now is merged"));
+                        say(&format!("{late}; merging the reports received so far"));
                         Ok(false)
                     }
                     Err(error) => Err(error.into()),
@@ -117,7 +117,7 @@ impl Running {
             () = &mut has_begun => begun(),
             () = tokio::time::sleep(BEGINS_WITHIN) => {
                 return Err(Exit::Failure.because(anyhow!(
-                        "runner group {name} has not begun within {} minutes",
+                        "runner group {name} did not start within {} minutes",
                         BEGINS_WITHIN.as_secs() / 60
                     )));
             }
@@ -196,7 +196,7 @@ impl Running {
 
 /// Stops the runners of a group. A deleted pod reports its results so far, and the Job does not replace it.
 async fn end_pods(cluster: &Cluster, group: &Found) -> Result<(), Failed> {
-    let what = || format!("ending the runners of group {}", group.name);
+    let what = || format!("stopping the runners of group {}", group.name);
     let ended = async {
         let pods = cluster.kind("v1", "Pod").await?;
         let scope =
@@ -225,8 +225,8 @@ pub async fn start_in_cluster(
         && (major, minor) < WITHOUT_RESTARTS
     {
         warn(format_args!(
-            "runner group {}: this cluster has Kubernetes {major}.{minor}; before 1.29 a runner that fails is started \
-             again, in vain, and after six failures Kubernetes ends the other runners, too",
+            "runner group {}: this cluster runs Kubernetes {major}.{minor}; before 1.29, a failed runner is restarted but \
+             cannot rejoin, and after six failures Kubernetes terminates the other runners too",
             spec.name
         ));
     }
@@ -241,9 +241,9 @@ pub async fn start_in_cluster(
         }),
         Err((error, clean)) if clean.is_complete() => Err(error.into()),
         Err((error, clean)) => Err(Exit::LeftBehind.because(anyhow!(
-            "{error}; and of run {} there are {} objects left: {}",
+            "{error}; run {} has {}: {}",
             spec.run,
-            clean.left_count,
+            kperf_text::count(clean.left_count, "leftover object"),
             clean
                 .left
                 .iter()

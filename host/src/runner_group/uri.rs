@@ -29,18 +29,18 @@ pub enum SpecUri {
 pub enum SpecUriError {
     /// Starts with kperf's own message.
     #[error(
-        "unsupported RunnerGroupSpec's URI scheme: {0}; write a path, file:///ABSOLUTE/PATH or configmap://NAME?namespace=…&specName=…"
+        "unsupported RunnerGroupSpec's URI scheme: {0}; use a path, file:///ABSOLUTE/PATH or configmap://NAME?namespace=…&specName=…"
     )]
     Scheme(String),
     #[error(
-        "{0}: `file://` is followed by an absolute path, as in file:///home/me/group.yaml; a relative path goes without `file://`"
+        "{0}: `file://` requires an absolute path, as in file:///home/me/group.yaml; write a relative path without `file://`"
     )]
     Relative(String),
     #[error(
         "{0}: a ConfigMap needs a name, as in configmap://NAME?namespace=default&specName=spec"
     )]
     NoName(String),
-    #[error("{uri}: unknown parameter {parameter}; there are namespace and specName")]
+    #[error("{uri}: unknown parameter {parameter}; expected namespace or specName")]
     Parameter { uri: String, parameter: String },
     #[error("the URI of the runner group is empty")]
     Empty,
@@ -120,9 +120,8 @@ impl SpecUri {
             } => (name, namespace, key),
         };
         let place = format!("ConfigMap {name} in {namespace}");
-        let cluster = cluster.with_context(|| {
-            format!("{place}: a cluster is needed to read it; give --kubeconfig")
-        })?;
+        let cluster = cluster
+            .with_context(|| format!("cannot read {place} without a cluster; use --kubeconfig"))?;
         let object = async {
             let config_maps = cluster.kind("v1", "ConfigMap").await?;
             cluster.get(&config_maps, namespace, name).await
@@ -137,7 +136,7 @@ impl SpecUri {
                 .flat_map(|data| data.keys().map(String::as_str))
                 .collect();
             format!(
-                "{place} has no key {key:?} (specName); it has {}",
+                "{place} has no key {key:?} (specName); available keys: {}",
                 keys.join(", ")
             )
         })?;

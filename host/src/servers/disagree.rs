@@ -42,7 +42,7 @@ pub(super) fn of_looks(observed: &Observed) -> Vec<report::Finding> {
         .flat_map(|look| &look.samples)
         .any(|sample| sample.cut)
     {
-        let message = "the server shows more kinds of requests than are kept; some are missing";
+        let message = "the server's metrics have too many request types, so some were dropped";
         findings.push(finding(
             Severity::Warning,
             "metrics-cut",
@@ -50,7 +50,7 @@ pub(super) fn of_looks(observed: &Observed) -> Vec<report::Finding> {
         ));
     }
     if observed.begins_early && !observed.before.samples.is_empty() {
-        let message = "the server could not be looked at between the agreement on a start and the start: its numbers also hold what was done to get the runners ready";
+        let message = "the server could not be scraped between scheduling the start and the start itself, so its metrics include the setup of the runners";
         findings.push(finding(
             Severity::Info,
             "window-begins-early",
@@ -75,7 +75,7 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
         // The cluster may list addresses that are only reachable from inside it.
         if failure.origin == Origin::Cluster && !failure.error.is_refusal() {
             let message = format!(
-                "the cluster also names the API server instance {}, which cannot be reached from here; its numbers are missing ({})",
+                "the cluster also lists the API server instance {}, which is unreachable from here, so its metrics are missing ({})",
                 failure.instance, failure.error
             );
             if !said.contains(&failure.instance) {
@@ -92,7 +92,10 @@ fn of_failures(observed: &Observed) -> Vec<report::Finding> {
             ScrapeError::Forbidden { .. } => "metrics-forbidden",
             _ => "metrics-missing",
         };
-        let message = format!("no numbers of the server at {}: {text}", failure.instance);
+        let message = format!(
+            "cannot scrape the metrics of the API server at {}: {text}",
+            failure.instance
+        );
         findings.push(finding(
             if seen { Severity::Warning } else { missing },
             code,
@@ -110,7 +113,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
     let changes = &observed.changes;
     for change in changes.instances.iter().filter(|change| change.restarted) {
         let message = format!(
-            "the API server at {} began its counters anew during the run, as after a restart; what it did before that is missing from its numbers",
+            "the API server at {} reset its counters during the run, as after a restart; its metrics omit everything before the reset",
             change.instance
         );
         findings.push(finding(Severity::Warning, "instance-restarted", message));
@@ -124,15 +127,15 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
     };
     let both_looks = looks.iter().all(|look| !look.samples.is_empty());
     for (instances, what) in [
-        (&changes.came, "answered after the run only"),
-        (&changes.went, "answered before the run only"),
+        (&changes.came, "responded only after the run"),
+        (&changes.went, "responded only before the run"),
     ] {
         for instance in instances
             .iter()
             .filter(|instance| both_looks && !failed(instance))
         {
             let message = format!(
-                "the API server instance at {instance} {what}: it came or went, or a load balancer chooses among several; its numbers are missing"
+                "the API server instance at {instance} {what}, so its metrics are missing; it was added or removed, or a load balancer alternates between instances"
             );
             findings.push(finding(Severity::Warning, "instance-changed", message));
         }
@@ -144,7 +147,7 @@ fn of_instances(observed: &Observed) -> Vec<report::Finding> {
                 && used >= BUSY * f64::from(cores)
             {
                 let message = format!(
-                    "the API server at {} used {used:.1} of its {cores} cores all the time: it was the limit",
+                    "the API server at {} used {used:.1} of {cores} CPU cores on average, so its CPU was the bottleneck",
                     change.instance
                 );
                 findings.push(finding(Severity::Info, "cpu-used-up", message));
@@ -181,14 +184,14 @@ pub(super) fn of_loads(observed: &Observed, sent: &Sent) -> Vec<report::Finding>
                 Severity::Warning,
                 "fewer-requests",
                 format!(
-                    "{what}: {} were answered, but the server counted only {}; are there instances behind {} that were not asked, or another server before it?",
+                    "{what}: the client's response count is {}, but the server's is only {}; there may be instances behind {} that were not scraped, or another server in front of it",
                     ours.answered,
                     theirs.count(),
                     observed
                         .changes
                         .instances
                         .first()
-                        .map_or("its name", |change| change.instance.as_str()),
+                        .map_or("its address", |change| change.instance.as_str()),
                 ),
             ));
         }
@@ -212,7 +215,7 @@ fn times(
     ours: &Ours,
     theirs: &kperf_cluster::server_metrics::Buckets,
 ) -> Option<report::Finding> {
-    for (q, name) in [(0.5, "half"), (0.99, "99 %")] {
+    for (q, name) in [(0.5, "p50"), (0.99, "p99")] {
         let (Some(here), Some(there)) = (ours.service.quantile(q), theirs.quantile(q)) else {
             continue;
         };
@@ -222,7 +225,7 @@ fn times(
                 Severity::Warning,
                 "client-sees-more",
                 format!(
-                    "{what}: the server took at most {} for {name} of them, but here it was {}: the rest was spent on the network, in a proxy, in this client, or waiting for a core of the server",
+                    "{what}: {name} latency is at most {} on the server, but {} on the client; the difference was spent on the network, in a proxy, in this client, or waiting for a CPU core of the server",
                     seconds(there.at_most),
                     seconds(here)
                 ),
@@ -233,7 +236,7 @@ fn times(
                 Severity::Warning,
                 "server-sees-more",
                 format!(
-                    "{what}: {name} of them took at most {} here, but the server says more than {}: the two did not measure the same requests",
+                    "{what}: {name} latency is {} on the client, but more than {} on the server, so they did not measure the same requests",
                     seconds(here),
                     seconds(there.above)
                 ),

@@ -147,7 +147,7 @@ impl Observer {
                         &mut observed,
                     ));
                 }
-                Err(error) => tracing::warn!("cannot look at the server: {error}"),
+                Err(error) => tracing::warn!("cannot scrape server metrics: {error}"),
             }
             observed
         };
@@ -162,7 +162,7 @@ impl Observer {
                 thread,
             }),
             Err(error) => {
-                tracing::warn!("cannot look at the server: {error}");
+                tracing::warn!("cannot scrape server metrics: {error}");
                 None
             }
         }

@@ -92,7 +92,7 @@ impl Source {
             .unwrap_or_default();
         if !wait.is_zero() && !stop.is_stopped() {
             say(&format!(
-                "waiting {:.0} s until Prometheus has seen the end of the run",
+                "waiting {:.0} s for Prometheus to scrape the end of the run",
                 wait.as_secs_f64().ceil()
             ));
         }
@@ -140,7 +140,7 @@ impl ClientError {
 
 fn run<T>(work: impl Future<Output = Result<T, ClientError>>) -> Result<T, ClientError> {
     Waiter::new()
-        .map_err(|error| ClientError::Access(format!("cannot start its runtime: {error}")))?
+        .map_err(|error| ClientError::Access(format!("cannot start the async runtime: {error}")))?
         .wait(work)
 }
 

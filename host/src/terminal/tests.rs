@@ -8,20 +8,20 @@ fn a_log_gives_no_commands() {
         message("a ##[add-mask]b\n::stop-commands::c\n##vso[task.complete]"),
         "a #\u{fffd}[add-mask]b\n  :\u{fffd}stop-commands::c\n  #\u{fffd}vso[task.complete]"
     );
-    assert_eq!(message("::1 answers\na::b::c"), "::1 answers\n  a::b::c");
+    assert_eq!(message("::1 responds\na::b::c"), "::1 responds\n  a::b::c");
 }
 
 #[test]
 fn at_a_terminal_the_answer_is_last_and_a_simulator_first() {
     assert_eq!(
-        answer_last("answer\n\na 1\n\nb 2\n"),
-        "a 1\n\nb 2\n\nanswer\n"
+        answer_last("result\n\na 1\n\nb 2\n"),
+        "a 1\n\nb 2\n\nresult\n"
     );
-    assert_eq!(answer_last("answer\n"), "answer\n");
+    assert_eq!(answer_last("result\n"), "result\n");
     for between in ["\n", "\n\n"] {
         assert_eq!(
-            answer_last(&format!("{SIMULATED}{between}answer\n\na 1\n")),
-            format!("{SIMULATED}\n\na 1\n\nanswer\n")
+            answer_last(&format!("{SIMULATED}{between}result\n\na 1\n")),
+            format!("{SIMULATED}\n\na 1\n\nresult\n")
         );
     }
 }

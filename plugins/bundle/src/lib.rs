@@ -46,7 +46,7 @@ impl Bundled {
 
 impl std::fmt::Debug for Bundled {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Bundled({}, {} bytes)", self.name, self.size_bytes)
+        write!(f, "BuiltinPlugin({}, {} bytes)", self.name, self.size_bytes)
     }
 }
 

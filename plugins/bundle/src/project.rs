@@ -83,7 +83,10 @@ impl Template {
         check_name(name)?;
         fs::create_dir_all(dir)?;
         if fs::read_dir(dir)?.next().is_some() {
-            let message = format!("{} is not empty; name a new folder", dir.display());
+            let message = format!(
+                "{} is not empty; choose a new or empty directory",
+                dir.display()
+            );
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, message));
         }
         let identifier = |name: &str| name.replace('-', "_");
@@ -134,7 +137,7 @@ fn check_name(name: &str) -> io::Result<()> {
         return Ok(());
     }
     let message = format!(
-        "`{name}` is no name for a plugin: use lower-case words joined by `-` or `_`, such as `hot-pods`"
+        "invalid plugin name `{name}`: use lower-case words joined by `-` or `_`, such as `hot-pods`"
     );
     Err(io::Error::new(io::ErrorKind::InvalidInput, message))
 }

@@ -30,10 +30,10 @@ pub fn is_in_repository(folder: &Path) -> bool {
 pub fn ensure() -> Result<(), String> {
     installed().map_err(|why| {
         format!(
-            "The plugins of kperf-host are WebAssembly components. To build them, Rust needs its standard library for the \
+            "The plugins of kperf-host are WebAssembly components. Building them requires the Rust standard library for the \
              target {TARGET}, which is missing: {why}\n\
-             Install it with `rustup target add {TARGET}`. Without rustup, install the package of your system that holds \
-             it, or get rustup from https://rustup.rs"
+             Install it with `rustup target add {TARGET}`. Without rustup, install the system package that provides it, or \
+             get rustup from https://rustup.rs"
         )
     })
 }
@@ -53,7 +53,7 @@ fn installed() -> Result<(), String> {
     }
     // rustup sets this variable to the toolchain that it has started.
     let Some(name) = env::var_os("RUSTUP_TOOLCHAIN") else {
-        return Err("this Rust was not started by rustup, which could install it.".to_owned());
+        return Err("this toolchain was not started by rustup, so the target cannot be installed automatically.".to_owned());
     };
     let output = Command::new("rustup")
         .args(["target", "add", TARGET, "--toolchain"])
@@ -78,7 +78,7 @@ fn standard_library() -> Result<PathBuf, String> {
         .map_err(|error| format!("cannot start {}: {error}.", Path::new(&rustc).display()))?;
     if !output.status.success() {
         return Err(format!(
-            "this Rust does not know it:\n{}",
+            "this toolchain does not support the target:\n{}",
             String::from_utf8_lossy(&output.stderr)
         ));
     }

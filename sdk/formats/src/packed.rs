@@ -24,7 +24,9 @@ pub fn pack(write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> io::Result<
 pub fn unpack(text: &str, to: &mut impl Write) -> io::Result<()> {
     let gzip = GzDecoder::new(DecoderReader::new(text.as_bytes(), &STANDARD));
     match io::copy(&mut gzip.take(MOST_BYTES), to)? {
-        MOST_BYTES => Err(io::Error::other("a packed document has 512 MiB or more")),
+        MOST_BYTES => Err(io::Error::other(
+            "a packed document must be smaller than 512 MiB when unpacked",
+        )),
         _ => Ok(()),
     }
 }

@@ -106,8 +106,11 @@ impl<'de> Deserialize<'de> for Quantiles {
                     // Dividing 99.9 by 100 does not give exactly 0.999, but parsing 99.9e-2 does.
                     let q = name.strip_prefix('p');
                     let q = q.and_then(|percent| format!("{percent}e-2").parse().ok());
-                    let q =
-                        q.ok_or_else(|| A::Error::custom(format!("`{name}` is no percentile")))?;
+                    let q = q.ok_or_else(|| {
+                        A::Error::custom(format!(
+                            "invalid percentile `{name}`; expected a name such as `p99.9`"
+                        ))
+                    })?;
                     quantiles.push(Quantile { q, value_ns });
                 }
                 Ok(Quantiles(quantiles))

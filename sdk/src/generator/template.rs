@@ -25,7 +25,9 @@ impl Templates {
             1..=MOST => Ok(self.0),
             n => Err(Failure::new(
                 "bad-templates",
-                format!("a generator declares 1 to {MOST} templates in `open`, this one {n}"),
+                format!(
+                    "a generator must declare 1 to {MOST} templates in `open`, but this one declared {n}"
+                ),
             )),
         }
     }

@@ -73,7 +73,10 @@ pub(crate) mod host_data {
     pub(crate) fn read(file: &str, offset: u64) -> Result<Vec<u8>, Failure> {
         MEMORY.with_borrow(|memory| {
             let Some(bytes) = memory.data.get(file) else {
-                return Err(Failure::new("not-found", format!("there is no `{file}`")));
+                return Err(Failure::new(
+                    "not-found",
+                    format!("data file `{file}` not found"),
+                ));
             };
             let rest = usize::try_from(offset).ok().and_then(|at| bytes.get(at..));
             let page = rest.unwrap_or_default().iter().take(PAGE_BYTES);

@@ -167,7 +167,9 @@ impl<G: Generator> Opened<G> {
             let Some((shape, path, body)) = parts else {
                 return Err(Failure::new(
                     "bad-batch",
-                    format!("request {index} does not fit"),
+                    format!(
+                        "request {index} refers to an unknown template, or to bytes outside the batch"
+                    ),
                 ));
             };
             let or = |own: &[u8], shared: &[u8]| {
@@ -204,7 +206,10 @@ impl<G: Generator> Opened<G> {
         if !rest.is_empty() {
             return Err(Failure::new(
                 "bad-batch",
-                format!("{} bytes are left over", rest.len()),
+                format!(
+                    "the batch has unused bytes after its last request: {}",
+                    rest.len()
+                ),
             ));
         }
         Ok((requests, batch.done))

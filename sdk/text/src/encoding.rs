@@ -17,7 +17,7 @@ const BOM: char = '\u{feff}';
 pub enum NotText {
     /// Probably a single-byte encoding.
     #[error(
-        "is not UTF-8: byte {byte:#04x} in line {line}; it looks like Latin-1: save it as UTF-8"
+        "is not UTF-8: byte {byte:#04x} in line {line} looks like Latin-1; save the file as UTF-8"
     )]
     Latin1 {
         /// The first byte that is not ASCII.
@@ -25,19 +25,19 @@ pub enum NotText {
         line: usize,
     },
     /// Another encoding, or a corrupt file.
-    #[error("is not UTF-8: byte {byte:#04x} in line {line}; save it as UTF-8")]
+    #[error("is not UTF-8: byte {byte:#04x} in line {line} is invalid; save the file as UTF-8")]
     Other {
         /// The first byte that is not valid UTF-8.
         byte: u8,
         line: usize,
     },
-    #[error("is cut: it ends in the middle of a character")]
+    #[error("is truncated: it ends in the middle of a character")]
     Cut,
-    #[error("is UTF-16, but cut or damaged; save it as UTF-8")]
+    #[error("is UTF-16, but truncated or corrupt; save the file as UTF-8")]
     Utf16,
     /// The file contains control characters. This includes files that are partly UTF-16, which has many NUL bytes.
     #[error(
-        "is no text: byte {byte:#04x} in line {line}; if it is one, a part of it was written in another encoding"
+        "is not a text file: byte {byte:#04x} in line {line}; if it should be text, check it for mixed encodings"
     )]
     Binary { byte: u8, line: usize },
 }

@@ -30,21 +30,21 @@ impl Kind {
     /// Used for `--config`.
     pub const CONFIGURATION: Self = Self::new("a configuration", 64).or_empty();
     /// Files of ClusterLoader2, kube-burner and perfscale-load-generator, with their templates and variables.
-    pub const WORKLOAD: Self = Self::new("a workload's file", 4).or_empty();
+    pub const WORKLOAD: Self = Self::new("a workload file", 4).or_empty();
     /// Used for `--queries`.
-    pub const QUERIES: Self = Self::new("a file of queries", 16);
+    pub const QUERIES: Self = Self::new("a query file", 16);
     /// Used by `merge` and `compare`.
     pub const REPORT: Self = Self::new("a report", 1024);
     /// Used by `net run`.
     pub const MEASUREMENT: Self = Self::new("a network measurement", 16);
     /// Used by `net report`.
-    pub const NETWORK_RESULTS: Self = Self::new("a file of network results", 1024);
+    pub const NETWORK_RESULTS: Self = Self::new("a network results file", 1024);
     /// Used by `net parse`.
     pub const OUTPUT: Self = Self::new("the output of a program", 256).or_empty();
     /// The file `kperf-plugins.lock`.
     pub const LOCK: Self = Self::new("a lock file", 16).or_empty();
     /// A file with a token, or with a user name and a password.
-    pub const SECRET: Self = Self::new("a file of credentials", 1).or_empty();
+    pub const SECRET: Self = Self::new("a credentials file", 1).or_empty();
 
     const fn new(name: &'static str, max_mib: u64) -> Self {
         Self {
@@ -69,12 +69,12 @@ impl Kind {
 pub enum Problem {
     #[error("cannot be read: {0}")]
     Unreadable(IoError),
-    #[error("is a folder, not a file")]
+    #[error("is a directory, not a file")]
     Folder,
     /// The file contains only whitespace.
     #[error("is empty")]
     Empty,
-    #[error("has more than {} MiB, the most that {} may have", .0.max_mib, .0.name)]
+    #[error("exceeds the limit of {} MiB for {}", .0.max_mib, .0.name)]
     TooLarge(Kind),
     #[error(transparent)]
     NotText(#[from] NotText),

@@ -45,7 +45,7 @@ pub fn of_odd_blank(text: &str) -> String {
     let name = match text.chars().next().unwrap_or_default() {
         '\t' => "a tab".to_owned(),
         '\u{a0}' => "a no-break space (U+00A0)".to_owned(),
-        other => format!("a blank of another kind (U+{:04X})", u32::from(other)),
+        other => format!("a non-ASCII space (U+{:04X})", u32::from(other)),
     };
-    format!("{name} stands where YAML wants an ordinary blank")
+    format!("{name} is not allowed here; replace it with a regular space")
 }

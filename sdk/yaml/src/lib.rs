@@ -41,7 +41,7 @@ pub fn from_str<T: DeserializeOwned>(text: &str) -> Result<T, Malformed> {
     let mut documents = Loader::new(text, Rules::Core);
     let document = documents.next().transpose()?;
     if let Some(second) = documents.next().transpose()? {
-        return Err(second.refuse("a second document begins here"));
+        return Err(second.refuse("expected a single document, but a second one starts here"));
     }
     T::deserialize(&document.unwrap_or_default())
 }

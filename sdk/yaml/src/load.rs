@@ -137,10 +137,14 @@ impl<'t> Loader<'t> {
             why: why.to_owned(),
         };
         let node = self.anchors.get(&anchor);
-        let node = node.ok_or_else(|| refuse("this alias stands within what it refers to"))?;
+        let node = node.ok_or_else(|| {
+            refuse("recursive alias: the alias is inside the node that it refers to")
+        })?;
         self.copied_nodes += node.count();
         if self.copied_nodes > MAX_COPIED_NODES {
-            return Err(refuse("aliases of aliases make this text too large"));
+            return Err(refuse(
+                "the document is too large after expanding its aliases",
+            ));
         }
         Ok(node.clone())
     }
@@ -213,7 +217,7 @@ impl<'t> Loader<'t> {
         let colon = if path.is_empty() { "" } else { ": " };
         Malformed {
             at: Some(at),
-            why: format!("{path}{colon}the key {key:?} stands there twice"),
+            why: format!("{path}{colon}duplicate key {key:?}"),
         }
     }
 }

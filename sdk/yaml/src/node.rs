@@ -59,7 +59,7 @@ impl Node {
                 Meaning::Null => Value::Null,
                 Meaning::Bool(value) => Value::Bool(*value),
                 Meaning::Number(number) => Value::Number(number.clone()),
-                Meaning::Endless(_) => return Err(self.refuse("this must be a finite number")),
+                Meaning::Endless(_) => return Err(self.refuse("expected a finite number")),
                 Meaning::Text => Value::from(scalar.text.as_str()),
             },
             Content::List(items) => items.iter().map(Self::value).collect::<Result<_, _>>()?,
@@ -87,8 +87,7 @@ impl Node {
     /// Returns the entries that a merge key (`<<`) with this value adds. If several mappings have the same key, the
     /// first one wins.
     pub(crate) fn merged(self) -> Result<Vec<Entry>, Malformed> {
-        let refused =
-            self.refuse("what is merged with `<<` has to be a mapping, or a list of them");
+        let refused = self.refuse("the value of `<<` must be a mapping or a list of mappings");
         match self.content {
             Content::Map(entries) => Ok(entries),
             Content::List(maps) => {

@@ -39,7 +39,8 @@ impl Scalar {
             Some("binary") => {
                 let letters: String = text.split_ascii_whitespace().collect();
                 let bytes = BASE64.decode(letters.as_bytes());
-                let bytes = bytes.map_err(|_| "!!binary is not base64".to_owned())?;
+                let bytes =
+                    bytes.map_err(|_| "the !!binary value is not valid base64".to_owned())?;
                 return Ok(Self {
                     text: String::from_utf8_lossy(&bytes).into_owned(),
                     meaning: Meaning::Text,
@@ -55,7 +56,10 @@ impl Scalar {
             meaning(text, rules)
         };
         if !is_text && tag.is_some() && meaning == Meaning::Text {
-            return Err(format!("{text:?} is no {}", tag.unwrap_or_default()));
+            return Err(format!(
+                "{text:?} is not a valid {}",
+                tag.unwrap_or_default()
+            ));
         }
         Ok(Self {
             text: text.to_owned(),

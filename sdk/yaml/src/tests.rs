@@ -33,7 +33,7 @@ fn blanks_that_are_none_are_named_with_their_place() {
         ),
         (
             "a:\n  b: 1\n\u{3000}c: 2\n",
-            "line 3, column 1: a blank of another kind (U+3000)",
+            "line 3, column 1: a non-ASCII space (U+3000)",
         ),
     ] {
         let error = documents(text).unwrap_err().to_string();
@@ -42,7 +42,7 @@ fn blanks_that_are_none_are_named_with_their_place() {
     let error = documents("a:\n\tb: 1\n").unwrap_err().to_string();
     assert_eq!(
         error,
-        "line 2, column 1: a tab stands where YAML wants an ordinary blank"
+        "line 2, column 1: a tab is not allowed here; replace it with a regular space"
     );
     // A space would not be a separator here, so the character is part of the string.
     let text = "a: 5\u{a0}€ {\n";
@@ -124,15 +124,15 @@ fn the_second_of_two_equal_keys_is_found() {
     for (text, expected) in [
         (
             "a: 1\nb: 2\na: 3\n",
-            "line 3, column 1: the key \"a\" stands there twice",
+            "line 3, column 1: duplicate key \"a\"",
         ),
         (
             "a: {b: [{c: 1, d: 1.5}, {c: ~, c: true}]}",
-            "line 1, column 32: a.b[1]: the key \"c\" stands there twice",
+            "line 1, column 32: a.b[1]: duplicate key \"c\"",
         ),
         (
             "a: 1\n---\n{b: x, b: y}",
-            "line 3, column 8: the key \"b\" stands there twice",
+            "line 3, column 8: duplicate key \"b\"",
         ),
     ] {
         assert_eq!(key_twice(text).unwrap().to_string(), expected, "{text}");

@@ -25,7 +25,12 @@ fn ended(code: i32, kperf: &Kperf, kubeconfig: &str, what: &str, load: &str) -> 
     let report = kperf.json("r.json");
     validate(&report);
     if finding(&report, "server/metrics-forbidden").is_none() {
-        assert!(ran.stdout.contains("server's side"), "{}", ran.stdout);
+        // If the summary is too long for the table, it lists the table as not shown.
+        let mentions_server_metrics = ran.stdout.lines().any(|line| {
+            (line.contains("API server") && line.contains("CPU time"))
+                || (line.contains("not shown") && line.contains("server metrics"))
+        });
+        assert!(mentions_server_metrics, "{}", ran.stdout);
     }
     report
 }
@@ -154,7 +159,7 @@ fn the_server_counts_what_was_sent() {
     validate(&report);
     let message =
         finding(&report, "server/instance-restarted").unwrap_or_else(|| panic!("{report:#}"));
-    assert!(message.contains("began its counters anew"), "{message}");
+    assert!(message.contains("reset its counters"), "{message}");
     assert_eq!(metric(&report, "server_restarted", &[]), Some(1.0));
     assert_eq!(finding(&report, "server/fewer-requests"), None);
 }
@@ -198,7 +203,7 @@ fn webhooks_and_priority_levels(kperf: &Kperf, plane: &ControlPlane) {
     let end = Instant::now() + Duration::from_secs(60);
     // The webhook and the role binding take effect after a short delay.
     while !as_tenant.get("/metrics").unwrap().text.contains(webhook) {
-        assert!(Instant::now() < end, "the webhook is not asked");
+        assert!(Instant::now() < end, "the webhook was not called");
         let map = json!({"metadata": {"generateName": "tried-"}});
         let path = "/api/v1/namespaces/default/configmaps?dryRun=All";
         as_tenant.post(path, &map).unwrap();

@@ -56,7 +56,7 @@ fn a_restart_in_the_middle_loses_no_measurement() {
     let served = DURATION.saturating_sub(away);
     assert!(
         number(&report, "succeeded") >= RATE * served.as_secs() / 2,
-        "away for {away:?}: {report:#}"
+        "down for {away:?}: {report:#}"
     );
     for (key, _) in errors(&report) {
         // A server that is starting may also reject requests or not yet recognise the user.
@@ -79,7 +79,7 @@ fn a_paused_etcd_shows_in_the_latency() {
     let configmaps = "/api/v1/namespaces/default/configmaps";
     let client = plane.client().unwrap();
     // The server creates the `default` namespace shortly after it becomes ready.
-    eventually("a ConfigMap", || {
+    eventually("the ConfigMap is created", || {
         let answer = client.post(configmaps, &object).unwrap();
         (answer.status == 201).then_some(()).ok_or(answer.text)
     });

@@ -77,7 +77,7 @@ pub(super) fn remove_pods(plane: &ControlPlane, namespace: &str) {
         "/api/v1/namespaces/{namespace}/pods?labelSelector=kperf.io%2Frun&gracePeriodSeconds=0"
     );
     client.delete(&path).unwrap().success().unwrap();
-    eventually("no pods of a run", || {
+    eventually("the run's pods are deleted", || {
         let pods = labelled(client, "kperf.io%2Frun");
         pods.is_empty().then_some(()).ok_or(format!("{pods:?}"))
     });
@@ -123,9 +123,9 @@ fn pods_of_a_deployment_run_before_our_own_requests() {
         let report = run(&kperf, &what, &target, "--total 1");
         assert_eq!(report["overall"]["succeeded"], 1, "{report:#}");
         let events = report["overall"]["counters"]["watch_events"].as_u64();
-        events.unwrap_or_else(|| panic!("no count of events: {report:#}")) - 1
+        events.unwrap_or_else(|| panic!("no watch_events counter: {report:#}")) - 1
     };
-    eventually("all pods run", || {
+    eventually("all pods are running", || {
         let running = watched("status.phase=Running");
         (running == REPLICAS)
             .then_some(())
@@ -162,7 +162,7 @@ fn pods_of_a_deployment_run_before_our_own_requests() {
     );
     assert!(
         running - none >= u64::try_from(long).unwrap(),
-        "{running} bytes of running pods, {none} of none, {long} of pods: {pods:?}"
+        "list of running pods: {running} bytes, empty list: {none} bytes, pods alone: {long} bytes: {pods:?}"
     );
 
     // Read the log of one pod, which the API server fetches from the pod's node.

@@ -45,14 +45,14 @@ fn too_many_requests_are_counted_and_retried_when_asked_to() {
         "subjects": [{"apiGroup": "rbac.authorization.k8s.io", "kind": "User", "name": "reader"}],
     });
     let bindings = "/apis/rbac.authorization.k8s.io/v1/clusterrolebindings";
-    eventually("a binding", || {
+    eventually("the role binding is created", || {
         let answer = client.post(bindings, &binding).unwrap();
         (answer.status == 201).then_some(()).ok_or(answer.text)
     });
     let reader = plane.kubeconfig_for_user("reader", &[]).unwrap();
     // The role binding takes effect after a short delay.
     let as_reader = Client::from_kubeconfig(&reader).unwrap();
-    eventually("the reader's rights", || {
+    eventually("the reader may list namespaces", || {
         let answer = as_reader.get("/api/v1/namespaces").unwrap();
         (answer.status == 200).then_some(()).ok_or(answer.text)
     });

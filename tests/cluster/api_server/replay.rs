@@ -80,7 +80,9 @@ fn a_recorded_run_is_sent_again() {
     );
     assert_eq!(report["overall"]["sent"], 600, "{report:#}");
     let again = fs::read_to_string(&log).unwrap();
-    let again = again.strip_prefix(&whole).expect("a log only grows");
+    let again = again
+        .strip_prefix(&whole)
+        .expect("the audit log is append-only");
     let (recorded, again) = (counts(&recorded), counts(again));
     assert!(recorded.len() >= 8, "{recorded:?}");
     assert_eq!(again, recorded);
@@ -97,16 +99,20 @@ fn a_recorded_run_is_sent_again() {
         .run(&[&words[..], &["--grant", "impersonate:users"]].concat())
         .expect(0);
     let whole = fs::read_to_string(&log).unwrap();
-    let named = of_loads(whole.strip_prefix(&before).expect("a log only grows"))
-        .map(|line| serde_json::from_str::<Value>(line).unwrap())
-        .filter(|event| event["requestURI"] != "/api/v1/namespaces?limit=1")
-        .inspect(|event| {
-            let (of, by) = (
-                &event["impersonatedUser"]["username"],
-                &event["user"]["username"],
-            );
-            assert!(of == by && of.is_string(), "{event:#}");
-        })
-        .count();
+    let named = of_loads(
+        whole
+            .strip_prefix(&before)
+            .expect("the audit log is append-only"),
+    )
+    .map(|line| serde_json::from_str::<Value>(line).unwrap())
+    .filter(|event| event["requestURI"] != "/api/v1/namespaces?limit=1")
+    .inspect(|event| {
+        let (of, by) = (
+            &event["impersonatedUser"]["username"],
+            &event["user"]["username"],
+        );
+        assert!(of == by && of.is_string(), "{event:#}");
+    })
+    .count();
     assert!(named > 100, "{named}");
 }

@@ -39,7 +39,7 @@ fn claims_are_allocated_and_timed() {
     let mut running = kperf.start(&[&words[..], &["--output", "json=r.json"]].concat());
     // Publish the devices later. Otherwise, on a busy machine, the events for a claim's creation and allocation arrive
     // together, and the claim has no latency sample.
-    running.until("the scheduler has tried the three pods", || {
+    running.until("the scheduler has tried to schedule all three pods", || {
         let pods = client
             .get("/api/v1/pods?labelSelector=app%3Dclaims")
             .unwrap();

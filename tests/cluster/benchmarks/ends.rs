@@ -26,12 +26,12 @@ const INSTANCES: &str = "/apis/kubevirt.io/v1/virtualmachineinstances?resourceVe
 #[track_caller]
 fn until(run: &mut Program, plane: &ControlPlane, list: &str, count: usize) {
     let client = plane.client().unwrap();
-    run.until(&format!("{count} of {list}"), || {
+    run.until(&format!("{list} lists at least {count} objects"), || {
         let list = client.get(list).map_err(|why| why.to_string())?.json();
         let there = list["items"].as_array().map_or(0, Vec::len);
         (there >= count)
             .then_some(())
-            .ok_or(format!("{there} are there"))
+            .ok_or(format!("found {there}"))
     });
 }
 
@@ -58,7 +58,7 @@ fn nothing_is_left_after_a_signal() {
         let told = Instant::now();
         let _ = run.end().expect(130);
         println!(
-            "SIGINT at {count} instances: over after {:?}",
+            "SIGINT at {count} instances: exited after {:?}",
             told.elapsed()
         );
         assert_nothing_labelled(&plane);
@@ -92,20 +92,22 @@ fn a_restart_of_the_server_loses_no_object() {
     let mut run = start(&kperf, &arguments(&kperf, &kubeconfig));
     // Kill the server when some instances are already running and others have not been created yet.
     let client = plane.client().unwrap();
-    run.until("instances run", || {
+    run.until("at least 5 instances are running", || {
         let list = client.get(INSTANCES).map_err(|why| why.to_string())?.json();
         let items = list["items"].as_array().cloned().unwrap_or_default();
         let running = items
             .iter()
             .filter(|one| one["status"]["phase"] == "Running");
         let running = running.count();
-        (running >= 5).then_some(()).ok_or(format!("{running} run"))
+        (running >= 5)
+            .then_some(())
+            .ok_or(format!("{running} running"))
     });
     plane.kill_api_server().unwrap();
     let killed = Instant::now();
     thread::sleep(Duration::from_secs(1));
     plane.start_api_server().unwrap();
-    println!("the API server was away for {:?}", killed.elapsed());
+    println!("the API server was down for {:?}", killed.elapsed());
     let _ = run.end().expect(0);
     let report = kperf.json("r.json");
 
@@ -125,7 +127,7 @@ fn a_restart_of_the_server_loses_no_object() {
     // A phase that was first observed after the restart has no receive timestamp, and counts as missing.
     for phase in PHASES {
         let (count, missing) = counts(distribution(&report, &format!("sent_to_{phase}")));
-        println!("{phase}: {count} with a time of receipt, {missing} without");
+        println!("{phase}: {count} with a receive timestamp, {missing} without");
         assert_eq!(count + missing, 100, "{phase}");
         assert!(count > 0, "{phase}");
     }
@@ -184,7 +186,7 @@ fn no_creation_is_lost_or_made_twice() {
         let _ = ran.expect(0);
         let propagation = distribution(&report, "propagation");
         let (count, missing) = counts(propagation);
-        println!("{count} with a time of receipt, {missing} without");
+        println!("{count} with a receive timestamp, {missing} without");
         assert_eq!(count + missing, 1000, "{propagation}");
         assert_nothing_labelled(&plane);
         kperf.assert_clean(&kubeconfig, None);

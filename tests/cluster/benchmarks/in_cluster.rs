@@ -93,7 +93,7 @@ fn manifests_for_running_inside_a_cluster() {
         // The namespace enforces the `restricted` Pod Security level, so a pod with too many privileges would never be
         // created.
         let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=job-name%3D{job}");
-        eventually(&format!("a pod of {job}"), || {
+        eventually(&format!("job {job} has a pod"), || {
             let pods = object(&plane, &pods);
             let is_made = pods["items"]
                 .as_array()

@@ -47,7 +47,7 @@ fn percentiles(pods: &Pods, host: &Pods, moments: Moments, metric: &str) -> [i12
         "schedule_to_watch" => (1, 3),
         "pod_startup" => (0, 3),
         "create_to_run" => (0, 2),
-        other => panic!("{other} is no transition"),
+        other => panic!("unknown transition {other}"),
     };
     let is_by_host = std::ptr::fn_addr_eq(moments, watch_2026 as Moments);
     let is_timed = |key| {
@@ -105,7 +105,7 @@ fn as_the_host_saw(report: &Value, pods: &Pods) -> Pods {
     for (row, name) in names.iter().enumerate() {
         let namespace = table["namespaces"][row].as_str().unwrap().to_owned();
         let key = (namespace, name.as_str().unwrap().to_owned());
-        let pod = seen.get_mut(&key).expect("a pod that we saw too");
+        let pod = seen.get_mut(&key).expect("the recording has this pod too");
         for (stamp, column) in pod.seen.iter_mut().zip(&columns) {
             *stamp = Some(start_ns + i128::from(column[row]));
         }
@@ -189,13 +189,15 @@ fn percentiles_agree_with_those_of_another_observer() {
         assert!(half_ns <= STAMPS_DIFFER_NS, "{own:#?}\n{host:#?}");
         let stamps_differ_ns = percentile(&differences_ns, 100);
         println!(
-            "{definition}: stamps differ by at most {:.3} ms",
+            "{definition}: timestamps differ by at most {:.3} ms",
             stamps_differ_ns as f64 / 1e6
         );
         for (metric, values) in &all {
             let recomputed = percentiles(&host, &host, moments, metric);
             let independent = percentiles(&own, &host, moments, metric);
-            println!("  {metric}: written {values:?} ms, independently {independent:?} ns");
+            println!(
+                "  {metric}: reported {values:?} ms, recorded independently {independent:?} ns"
+            );
             // The host's timestamps are a Unix time in microseconds plus an offset in nanoseconds, so allow 0.001 ms
             // for rounding.
             assert!(distance(values, recomputed) < 0.001, "{recomputed:?}");

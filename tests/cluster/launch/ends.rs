@@ -22,7 +22,10 @@ fn ctrl_c_keeps_what_was_measured_and_removes_everything() {
     assert_eq!(done + cancelled, 6, "{results:#}");
     assert_eq!(results["end"], "stopped");
     assert!(stdout.contains("bit/s"), "{stdout}");
-    assert!(stderr.contains("asking the orchestrator"), "{stderr}");
+    assert!(
+        stderr.contains("requesting partial results from the orchestrator"),
+        "{stderr}"
+    );
     let report = launch.kperf.json("r.json");
     assert!(!report["metrics"].as_array().unwrap().is_empty());
 }
@@ -37,10 +40,10 @@ fn a_second_ctrl_c_gives_up_and_says_what_is_left() {
     world.until_said(&mut launcher, space, "[1/6]");
     launcher.interrupt();
     // Wait until the first signal is handled: two pending signals would be merged into one.
-    launcher.until_says("asking the orchestrator");
+    launcher.until_says("requesting partial results from the orchestrator");
     launcher.interrupt();
     let stderr = launcher.end().expect(130).stderr;
-    assert!(stderr.contains("given up"), "{stderr}");
+    assert!(stderr.contains("cleanup aborted"), "{stderr}");
     let namespace = world.get(&format!("/api/v1/namespaces/{space}"));
     let run = namespace["metadata"]["labels"]["kperf-host.io/run"].as_str();
     let admin = admin(&world.plane);
@@ -82,7 +85,7 @@ fn workers_that_die_come_back() {
     let mut launcher = launch.start();
     world.until_said(&mut launcher, space, "[2/12]");
     world.kubelet.crash(space, "kperf-worker-1");
-    world.until_said(&mut launcher, space, "worker kperf-worker-1 is lost");
+    world.until_said(&mut launcher, space, "worker kperf-worker-1 was lost");
     // If the worker was running a task, that task is lost too.
     let ran = launcher.end();
     assert!(matches!(ran.code, Some(0 | 1)), "{ran:?}");
@@ -116,7 +119,7 @@ fn the_run_completes_without_a_worker_whose_pod_is_gone() {
     world.until_said(&mut launcher, space, "[2/6]");
     let pod = format!("/api/v1/namespaces/{space}/pods/kperf-worker-2");
     world.client().delete(&pod).unwrap().success().unwrap();
-    world.until_said(&mut launcher, space, "worker kperf-worker-2 is lost");
+    world.until_said(&mut launcher, space, "worker kperf-worker-2 was lost");
     let stderr = launcher.end().expect(1).stderr;
     world.assert_gone(&launch.kperf, space);
     let results = launch.results();
@@ -136,7 +139,7 @@ fn the_run_completes_without_a_worker_whose_pod_is_gone() {
         });
     assert!(others.clone().all(|result| result["task"]["status"] == 4));
     assert_eq!(others.count(), 2);
-    assert!(stderr.contains("lost kperf-worker-2"), "{stderr}");
+    assert!(stderr.contains("lost workers: kperf-worker-2"), "{stderr}");
 }
 
 #[test]

@@ -45,15 +45,15 @@ fn mistakes_are_said_before_anything_is_created() {
     said(
         &["--path", "loopback"],
         2,
-        &["loopback", "pod, service and host"],
+        &["loopback", "expected pod, service or host"],
     );
     said(&["--path", "pod", "--host-network"], 2, &["--host-network"]);
     said(&["--set", "durationSecond=1"], 2, &["durationSecond"]);
-    said(&["--namespace", "No"], 2, &["cannot be the name"]);
+    said(&["--namespace", "No"], 2, &["invalid namespace name"]);
     said(
         &["--node-labels", "pool=none"],
         2,
-        &["pool=none", "--node-labels (empty means every node)"],
+        &["pool=none", "--node-labels (empty selects all nodes)"],
     );
     said(&["--client-node", "node-9"], 2, &["node-9", "node-0"]);
     said(
@@ -119,7 +119,10 @@ fn a_dry_run_shows_everything_but_keys() {
         .expect(0);
     assert!(!world.is_there("net-dry"));
     assert!(!kperf.path("nowhere").exists());
-    assert!(!ran.stdout.contains("LS0tLS1CRUdJTi"), "a key");
+    assert!(
+        !ran.stdout.contains("LS0tLS1CRUdJTi"),
+        "the dry run printed PEM data"
+    );
     for part in [
         "kind: Namespace",
         "istio-injection: enabled",

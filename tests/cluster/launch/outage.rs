@@ -71,7 +71,7 @@ fn results_that_cannot_be_read_are_not_removed() {
     let Some(world) = with_others() else { return };
     let kperf = kperf!();
     let space = "net-outage";
-    let kubeconfig = kperf.path("wire.kubeconfig");
+    let kubeconfig = kperf.path("proxy.kubeconfig");
     let wire = wire(&world, &kubeconfig);
     let mut launch = Launch::iperf3(&world, kperf, space);
     for word in &mut launch.words {
@@ -88,7 +88,7 @@ fn results_that_cannot_be_read_are_not_removed() {
     let run = namespace["metadata"]["labels"]["kperf-host.io/run"].as_str();
     let run = run.unwrap();
     for part in [
-        "nothing is removed",
+        "nothing was deleted",
         space,
         &format!("cleanup --run {run}"),
         "kubectl -n net-outage get configmap kperf-net.report-0$i",
@@ -96,9 +96,11 @@ fn results_that_cannot_be_read_are_not_removed() {
         assert!(stderr.contains(part), "{part}: {stderr}");
     }
     // The orchestrator received no stop request, so it finishes and publishes its results.
-    eventually("a hand-over", || {
+    eventually("the orchestrator publishes its results", || {
         let log = world.log(space, ORCHESTRATOR);
-        log.contains("handed over").then_some(()).ok_or(log)
+        log.contains("published the results to")
+            .then_some(())
+            .ok_or(log)
     });
     let path = format!("/api/v1/namespaces/{space}/configmaps/kperf-net.report-0");
     eventually("results", || {

@@ -74,7 +74,7 @@ fn from_the_first_object_to_the_last() {
             "{node}"
         );
     }
-    for table in ["by pod", "by service", "by host", "tolerance kept"] {
+    for table in ["by pod", "by service", "by host", "tolerance PASS"] {
         assert!(stdout.contains(table), "{table}: {stdout}");
     }
     let report = launch.kperf.json("r.json");
@@ -93,7 +93,10 @@ fn from_the_first_object_to_the_last() {
     for (whose, log) in logs {
         // A PEM key, base64-encoded PEM, and the prefix of a JWT.
         for secret in ["PRIVATE KEY", "LS0tLS1CRUdJTi", "eyJhbGciOi"] {
-            assert!(!log.contains(secret), "{secret} in the log of {whose}");
+            assert!(
+                !log.contains(secret),
+                "{secret} found in the log of the {whose}"
+            );
         }
     }
 }
@@ -281,7 +284,7 @@ fn a_third_partys_tool() {
 fn what_is_kept_can_be_cleaned_up() {
     let Some(world) = with_others() else { return };
     let kperf = kperf!();
-    let space = "net-kept";
+    let space = "net-keep";
     let launch = Launch::iperf3(&world, kperf, space).with(&[
         "--node-labels",
         "kubernetes.io/hostname in (node-0,node-2)",
@@ -290,7 +293,7 @@ fn what_is_kept_can_be_cleaned_up() {
     let stderr = launch.start().end().expect(0).stderr;
     let pod = world.get(&format!("/api/v1/namespaces/{space}/pods/{ORCHESTRATOR}"));
     // The orchestrator has published its results and is not restarted.
-    eventually("an end of the orchestrator", || {
+    eventually("the orchestrator pod succeeds", || {
         let pod = world.get(&format!("/api/v1/namespaces/{space}/pods/{ORCHESTRATOR}"));
         let phase = pod["status"]["phase"].as_str().unwrap().to_owned();
         (phase == "Succeeded").then_some(()).ok_or(phase)

@@ -25,7 +25,7 @@ fn most_busy(journal: &Path) -> usize {
             for end in ends(&ended["key"]) {
                 assert!(
                     busy.remove(&end),
-                    "{end} ended a task that it did not begin"
+                    "{end} finished a task that it did not start"
                 );
             }
         }
@@ -99,7 +99,7 @@ fn pairs_on_this_machine() {
         "{}",
         ran.stdout
     );
-    assert!(ran.stdout.contains("threshold kept"), "{}", ran.stdout);
+    assert!(ran.stdout.contains("threshold PASS"), "{}", ran.stdout);
     ran.says(&["3 of 3 workers", "[6/6] "]);
     assert_eq!(most_busy(&kperf.path("state/journal.jsonl")), 2);
     // A different port makes this a different run, so the existing journal is rejected.

@@ -28,13 +28,13 @@ fn paths_are_compared_now_and_later() {
     ];
     let ran = net_run(&kperf, "iperf3-tcp", &arguments).expect(0);
     for path in ["loopback", "loopback6"] {
-        let title = format!("bits_per_second by {path}: mean of 2 samples ±95 % interval");
+        let title =
+            format!("bits_per_second by {path}: mean of 2 samples ±95 % confidence interval");
         assert!(ran.stdout.contains(&title), "{}", ran.stdout);
     }
     assert!(
-        ran.stdout.contains(
-            "tolerance kept    loopback6 within 99.9% of loopback: worker-2 → worker-1: "
-        ),
+        ran.stdout
+            .contains("tolerance PASS  loopback6 within 99.9% of loopback: worker-2 → worker-1: "),
         "{}",
         ran.stdout
     );
@@ -73,13 +73,13 @@ fn paths_are_compared_now_and_later() {
         ])
         .expect(3);
     assert_eq!(
-        slower.stdout.matches("tolerance kept").count(),
+        slower.stdout.matches("tolerance PASS").count(),
         1,
         "{}",
         slower.stdout
     );
     assert_eq!(
-        slower.stdout.matches("tolerance MISSED").count(),
+        slower.stdout.matches("tolerance FAIL").count(),
         2,
         "{}",
         slower.stdout
@@ -87,7 +87,7 @@ fn paths_are_compared_now_and_later() {
     assert!(
         slower
             .stdout
-            .contains("not measured: nothing was measured by pod"),
+            .contains("not measured: nothing was measured on path pod"),
         "{}",
         slower.stdout
     );
@@ -109,25 +109,25 @@ fn paths_are_compared_now_and_later() {
         .map(|one| serde_json::json!({"output": one["output"], "task": one["task"]}))
         .collect();
     kperf.write(
-        "theirs.json",
+        "external.json",
         &serde_json::json!({ "results": tasks }).to_string(),
     );
     kperf
-        .run(&["net", "report", "theirs.json"])
+        .run(&["net", "report", "external.json"])
         .expect(2)
-        .says(&["theirs.json", "--benchmark"]);
-    let report = ["net", "report", "theirs.json", "--benchmark"];
+        .says(&["external.json", "--benchmark"]);
+    let report = ["net", "report", "external.json", "--benchmark"];
     let ran = kperf
         .run(
             &[
                 &report[..],
-                &["iperf3-tcp", "--output", "json=theirs-report.json"],
+                &["iperf3-tcp", "--output", "json=external-report.json"],
             ]
             .concat(),
         )
         .expect(0);
     assert!(ran.stdout.contains("mean of 4 samples"), "{}", ran.stdout);
-    let read = kperf.json("theirs-report.json");
+    let read = kperf.json("external-report.json");
     let read = metrics(&read, "network_bandwidth_bits_per_second");
     let mean = (of("loopback") + of("loopback6")) / 2.0;
     assert_eq!(read.len(), 1);

@@ -68,7 +68,7 @@ impl Api {
         while self.controlled && self.get(account.clone()).send()?.status != 200 {
             ensure!(
                 Instant::now() < end,
-                "{account} is not there after {PATIENCE:?}"
+                "timed out after {PATIENCE:?} waiting for {account} to be created"
             );
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -138,7 +138,7 @@ impl Api {
         while !fits()? {
             ensure!(
                 Instant::now() < end,
-                "old revisions are still there after {PATIENCE:?}"
+                "timed out after {PATIENCE:?} waiting for old revisions to be compacted"
             );
             std::thread::sleep(Duration::from_millis(500));
         }
@@ -237,7 +237,7 @@ impl<'a> Call<'a> {
         opened
             .body
             .read_to_end(&mut body)
-            .with_context(|| format!("the body of the answer to {}", self.shown()))?;
+            .with_context(|| format!("cannot read the response body of {}", self.shown()))?;
         Ok(Reply {
             asked: self.shown(),
             status: opened.status,
@@ -332,7 +332,10 @@ impl Reply {
     pub(crate) fn str(&self, pointer: &str) -> anyhow::Result<String> {
         match self.at(pointer).as_str() {
             Some(text) if !text.is_empty() => Ok(text.to_owned()),
-            _ => Err(self.differs(&format!("text at {pointer}"), self.at(pointer))),
+            _ => Err(self.differs(
+                &format!("a non-empty string at {pointer}"),
+                self.at(pointer),
+            )),
         }
     }
 
@@ -340,7 +343,7 @@ impl Reply {
     pub(crate) fn revision(&self) -> anyhow::Result<u64> {
         let text = self.str("/metadata/resourceVersion")?;
         text.parse()
-            .map_err(|_| self.differs("a number as resourceVersion", text))
+            .map_err(|_| self.differs("a numeric resourceVersion", text))
     }
 
     /// Checks the value at a JSON pointer.
@@ -349,7 +352,7 @@ impl Reply {
         match self.value.pointer(pointer) {
             Some(got) if *got == expected => Ok(self),
             Some(got) => Err(self.differs(&format!("{expected} at {pointer}"), got)),
-            None => Err(self.differs(&format!("{expected} at {pointer}"), "nothing there")),
+            None => Err(self.differs(&format!("{expected} at {pointer}"), "no value")),
         }
     }
 
@@ -357,14 +360,14 @@ impl Reply {
     pub(crate) fn lacks(self, pointer: &str) -> anyhow::Result<Self> {
         match self.value.pointer(pointer) {
             None => Ok(self),
-            Some(got) => Err(self.differs(&format!("nothing at {pointer}"), got)),
+            Some(got) => Err(self.differs(&format!("no value at {pointer}"), got)),
         }
     }
 
     /// Checks that there is a non-null value at a JSON pointer.
     pub(crate) fn has(self, pointer: &str) -> anyhow::Result<Self> {
         match self.at(pointer) {
-            Value::Null => Err(self.differs(&format!("something at {pointer}"), "nothing there")),
+            Value::Null => Err(self.differs(&format!("a value at {pointer}"), "no value")),
             _ => Ok(self),
         }
     }
@@ -451,7 +454,7 @@ impl Reply {
         if fits {
             Ok(self)
         } else {
-            Err(self.differs(expected, "otherwise"))
+            Err(self.differs(expected, "a different response"))
         }
     }
 }

@@ -49,7 +49,7 @@ impl Api {
                 200 | 202 | 409 => self.clean_up().deleted(path),
                 404 => {}
                 _ => {
-                    let error = reply.differs("its deletion", reply.status);
+                    let error = reply.differs("the deletion to succeed", reply.status);
                     self.clean_up().failed(format!("{error:#}"));
                 }
             },
@@ -69,7 +69,7 @@ impl Api {
             match call.send() {
                 Ok(reply) if matches!(reply.status, 200 | 202 | 404) => {}
                 Ok(reply) => {
-                    let error = reply.differs("its removal", reply.status);
+                    let error = reply.differs("the forced deletion to succeed", reply.status);
                     self.clean_up().failed(format!("{error:#}"));
                 }
                 Err(error) => self.clean_up().failed(format!("{path}: {error:#}")),
@@ -108,7 +108,7 @@ impl Api {
                         .join("; "),
                     Err(error) => format!("{error:#}"),
                 };
-                return Some(format!("{path} is still there: {why}"));
+                return Some(format!("{path} still exists: {why}"));
             }
             thread::sleep(Duration::from_millis(100));
         }
@@ -159,7 +159,7 @@ mod tests {
     fn what_does_not_go_is_told() {
         let api = simulator().unwrap();
         let why = api.remains("/api/v1/namespaces/default", Instant::now());
-        assert!(why.unwrap().contains("is still there"));
+        assert!(why.unwrap().contains("still exists"));
         let why = api.remains("/api/v1/namespaces/none", Instant::now());
         assert_eq!(why, None);
     }

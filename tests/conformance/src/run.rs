@@ -36,7 +36,7 @@ pub fn on_simulator(out: &mut dyn Write) -> anyhow::Result<()> {
     writeln!(out, "conformance: simulator {}", score(&expected))?;
     for ran in &limits {
         let why = ran.case.limit.map_or("", |limit| limit.why);
-        writeln!(out, "limit of the simulator: {}: {why}", ran.case.name)?;
+        writeln!(out, "known limitation: {}: {why}", ran.case.name)?;
     }
     let mut failures: Vec<String> = failed(&expected).collect();
     failures.extend(limits.iter().filter_map(beside_its_limit));
@@ -70,14 +70,14 @@ fn conclude(
     failures.extend(
         left_behind
             .iter()
-            .map(|what| format!("left behind: {what}")),
+            .map(|what| format!("leftover object: {what}")),
     );
     for failure in &failures {
         writeln!(out, "failed: {failure}")?;
     }
     ensure!(
         failures.is_empty(),
-        "{} failures in the conformance cases",
+        "conformance failures: {}",
         failures.len()
     );
     Ok(())
@@ -113,13 +113,15 @@ fn beside_its_limit(ran: &Ran) -> Option<String> {
     let name = ran.case.name;
     let why = limit.why;
     match &ran.error {
-        None => Some(format!("{name}: passes, so it is no limit any more: {why}")),
+        None => Some(format!(
+            "{name}: passed unexpectedly; remove its known limitation: {why}"
+        )),
         Some(error) => {
             let error = format!("{error:#}");
             let fits = error.contains(limit.fails_with);
             (!fits).then(|| {
                 format!(
-                    "{name}: not by its limit ({why}), of which comes {:?}, but: {error}",
+                    "{name}: expected an error containing {:?} (known limitation: {why}), got: {error}",
                     limit.fails_with
                 )
             })
@@ -200,11 +202,15 @@ mod tests {
     fn cases_have_names_of_their_own_and_limits_that_the_simulator_documents() {
         let mut names = BTreeSet::new();
         for case in cases::table() {
-            assert!(names.insert(case.name), "{} is there twice", case.name);
+            assert!(
+                names.insert(case.name),
+                "duplicate case name: {}",
+                case.name
+            );
             if let Some(limit) = case.limit {
                 assert!(
                     kperf_sim::limit::ALL.contains(&limit.why),
-                    "{}: the simulator does not document: {}",
+                    "{}: the simulator does not document this limitation: {}",
                     case.name,
                     limit.why
                 );
@@ -216,16 +222,16 @@ mod tests {
     fn a_limit_explains_the_failure_that_it_names_and_no_other() {
         let told = |error: Option<&'static str>| {
             beside_its_limit(&Ran {
-                case: Case::new("case", |_| Ok(())).limit("why", "got 201"),
+                case: Case::new("case", |_| Ok(())).limit("description", "got 201"),
                 error: error.map(anyhow::Error::msg),
             })
         };
         assert_eq!(told(Some("expected status 400\n  got 201")), None);
-        let other = told(Some("no answer")).unwrap();
+        let other = told(Some("no response")).unwrap();
         assert!(
-            other.contains("got 201") && other.contains("no answer"),
+            other.contains("got 201") && other.contains("no response"),
             "{other}"
         );
-        assert!(told(None).unwrap().contains("no limit any more"));
+        assert!(told(None).unwrap().contains("passed unexpectedly"));
     }
 }

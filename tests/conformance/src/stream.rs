@@ -34,7 +34,7 @@ impl Stream {
         let mut line = String::new();
         self.lines
             .read_line(&mut line)
-            .with_context(|| self.failed("an event or the end", "neither"))?;
+            .with_context(|| self.failed("an event or the end of the watch", "a read error"))?;
         if line.is_empty() {
             return Ok(None);
         }

@@ -70,7 +70,7 @@ impl Authority {
         // rcgen stores one value per attribute type; a custom attribute with the same OID adds a second.
         ensure!(
             groups.len() <= 2,
-            "a certificate here holds two groups at most"
+            "client certificates support at most 2 groups"
         );
         let organisations = [
             DnType::OrganizationName,

@@ -37,8 +37,9 @@ impl Cache {
             return Ok(paths);
         }
         // One lock for the whole directory: concurrent builds would only compete for CPU.
-        let lock = File::create(self.folder.join("lock")).context("lock of the cache")?;
-        lock.lock().context("lock of the cache")?;
+        let lock = File::create(self.folder.join("lock"))
+            .context("cannot create the cache's lock file")?;
+        lock.lock().context("cannot lock the cache")?;
         if are_there() {
             return Ok(paths);
         }

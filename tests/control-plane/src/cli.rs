@@ -1,6 +1,9 @@
 //! The `control-plane` command, which starts a control plane for manual testing.
 
-#![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
+#![allow(
+    clippy::print_stdout,
+    reason = "the command reports to the user on stdout"
+)]
 
 use std::{
     fs,
@@ -133,10 +136,10 @@ fn with(options: Options, command: &[String]) -> anyhow::Result<ExitCode> {
     let plane = ControlPlane::start(options)?;
     if plane.is_external() {
         bail!(
-            "the environment names an existing cluster; nothing was started, and nothing is run on it"
+            "KPERF_TEST_KUBECONFIG selects an existing cluster, so the command was not run; unset it to start a control plane"
         );
     }
-    let (program, arguments) = command.split_first().context("no command")?;
+    let (program, arguments) = command.split_first().context("no command given")?;
     let status = process::Command::new(program)
         .args(arguments)
         .env("KUBECONFIG", plane.kubeconfig())
@@ -152,7 +155,9 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     let start = Instant::now();
     let mut plane = ControlPlane::start(options)?;
     if plane.is_external() {
-        bail!("the environment names an existing cluster; nothing was started");
+        bail!(
+            "KPERF_TEST_KUBECONFIG selects an existing cluster; unset it to start a control plane"
+        );
     }
     // Block the signals before spawning any thread, so that every thread inherits the mask. Up to this point, a signal
     // terminates this process and its children.
@@ -170,16 +175,16 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
     if let Some(folder) = plane.folder() {
         println!("logs        {}", folder.join("*.log").display());
     }
-    println!("Ctrl-C ends it");
+    println!("press Ctrl-C to stop");
     while let Err(RecvTimeoutError::Timeout) = end.recv_timeout(Duration::from_millis(500)) {
         if let Some(component) = plane.exited() {
             let log = plane.logs(component).unwrap_or_default();
             let from = log.lines().count().saturating_sub(20);
             let tail: Vec<&str> = log.lines().skip(from).collect();
-            bail!("{component} ended:\n{}", tail.join("\n"));
+            bail!("{component} exited:\n{}", tail.join("\n"));
         }
     }
-    println!("ending it");
+    println!("stopping the control plane");
     Ok(())
 }
 
@@ -187,7 +192,10 @@ fn up(kubeconfig: &PathBuf, options: Options) -> anyhow::Result<()> {
 fn refuse_to_overwrite(path: &PathBuf) -> anyhow::Result<()> {
     match fs::read_to_string(path) {
         Ok(text) if !text.contains(kubeconfig::NAME) => {
-            bail!("{} is there and not from here", path.display())
+            bail!(
+                "cannot overwrite {}: the file was not written by this command; choose another path",
+                path.display()
+            )
         }
         _ => Ok(()),
     }
@@ -199,7 +207,9 @@ fn build() -> anyhow::Result<()> {
         .map_err(anyhow::Error::msg)?
         .control_plane()?;
     for component in Component::ALL {
-        let path = programs.get(component).context("a program")?;
+        let path = programs
+            .get(component)
+            .context("a component has no binary")?;
         println!("{}", path.display());
     }
     println!("{:.1} s", start.elapsed().as_secs_f64());

@@ -57,14 +57,18 @@ impl ControlPlane {
     fn own(&self) -> anyhow::Result<&Running> {
         match &self.0 {
             Kind::Own(running) => Ok(running),
-            Kind::Existing { .. } => bail!("an existing cluster is not the test's to do this with"),
+            Kind::Existing { .. } => {
+                bail!("this operation is not supported on an existing cluster")
+            }
         }
     }
 
     fn own_mut(&mut self) -> anyhow::Result<&mut Running> {
         match &mut self.0 {
             Kind::Own(running) => Ok(running),
-            Kind::Existing { .. } => bail!("an existing cluster is not the test's to do this with"),
+            Kind::Existing { .. } => {
+                bail!("this operation is not supported on an existing cluster")
+            }
         }
     }
 

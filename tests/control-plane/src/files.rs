@@ -27,7 +27,7 @@ impl Files {
         let folder = tempfile::Builder::new()
             .prefix("kperf-control-plane-")
             .tempdir()
-            .context("a temporary folder")?;
+            .context("cannot create a temporary directory")?;
         let files = Self {
             folder,
             authority: Authority::new()?,

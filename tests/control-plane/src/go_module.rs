@@ -28,7 +28,7 @@ impl GoModule {
         let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("go");
         let module = read(&folder.join("go.mod"))?;
         let release = release(&module, "k8s.io/kubernetes")
-            .ok_or("the Go module pins no k8s.io/kubernetes")?;
+            .ok_or("go.mod does not require k8s.io/kubernetes")?;
         Self::with_flags(&folder, release, linker_flags(release))
     }
 
@@ -44,12 +44,12 @@ impl GoModule {
         let output = go(&std::env::temp_dir())
             .args(["mod", "download", "-json", &module])
             .output()
-            .map_err(|error| format!("running `go mod download`: {error}"))?;
+            .map_err(|error| format!("cannot run `go mod download`: {error}"))?;
         let answer: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let folder = answer["Dir"].as_str().ok_or_else(|| {
             let said = String::from_utf8_lossy(&output.stderr);
             format!(
-                "`go mod download {module}`: {} {}",
+                "`go mod download {module}` failed: {} {}",
                 answer["Error"],
                 last_lines(&said)
             )
@@ -77,7 +77,7 @@ impl GoModule {
             .map(|byte| format!("{byte:02x}"))
             .collect();
         let cache = Cache::open(&format!("{name}-{key}"))
-            .map_err(|error| format!("no cache for built programs: {error:#}"))?;
+            .map_err(|error| format!("cannot open the build cache: {error:#}"))?;
         Ok(Self {
             folder: folder.to_owned(),
             linker_flags,
@@ -103,7 +103,12 @@ impl GoModule {
         // Write to stderr directly: tests capture `eprintln!`, and a wait of several minutes needs an explanation.
         let mut stderr = io::stderr();
         let names: Vec<&str> = packages.iter().map(|(name, _)| *name).collect();
-        writeln!(stderr, "Go builds {}; only once", names.join(", ")).ok();
+        writeln!(
+            stderr,
+            "building {} with Go (first run only)",
+            names.join(", ")
+        )
+        .ok();
         let start = Instant::now();
         let output = go(&self.folder)
             .args(arguments(&self.linker_flags))
@@ -111,17 +116,17 @@ impl GoModule {
             .arg(folder)
             .args(packages.iter().map(|(_, package)| package))
             .output()
-            .context("running go")?;
+            .context("cannot run `go build`")?;
         if !output.status.success() {
             bail!(
-                "building {}: {}",
+                "cannot build {}: {}",
                 names.join(", "),
                 last_lines(&String::from_utf8_lossy(&output.stderr))
             );
         }
         for (name, package) in packages {
             fs::rename(folder.join(built_name(package)), folder.join(name))
-                .with_context(|| format!("Go built no {name}"))?;
+                .with_context(|| format!("`go build` did not produce {name}"))?;
         }
         writeln!(stderr, "built in {:.0} s", start.elapsed().as_secs_f64()).ok();
         Ok(())
@@ -161,13 +166,13 @@ fn toolchain(folder: &Path) -> Result<String, String> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
             return Err("`go` is not installed".to_owned());
         }
-        Err(error) => return Err(format!("running `go version`: {error}")),
+        Err(error) => return Err(format!("cannot run `go version`: {error}")),
     };
     if output.status.success() {
         Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
     } else {
         Err(format!(
-            "`go version`: {}",
+            "`go version` failed: {}",
             last_lines(&String::from_utf8_lossy(&output.stderr))
         ))
     }

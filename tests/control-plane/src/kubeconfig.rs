@@ -63,7 +63,9 @@ impl Target {
         let document = parse(path)?;
         let context = entry(&document, "context", &document["current-context"])?;
         let cluster = entry(&document, "cluster", &context["cluster"])?;
-        let url = cluster["server"].as_str().context("a cluster's server")?;
+        let url = cluster["server"]
+            .as_str()
+            .context("the kubeconfig's cluster has no server")?;
         Ok(url.to_owned())
     }
 
@@ -74,7 +76,9 @@ impl Target {
         let cluster = entry(&document, "cluster", &context["cluster"])?;
         let user = entry(&document, "user", &context["user"])?;
         let folder = path.parent().unwrap_or(Path::new("."));
-        let url = cluster["server"].as_str().context("a cluster's server")?;
+        let url = cluster["server"]
+            .as_str()
+            .context("the kubeconfig's cluster has no server")?;
         let access = if let Some(token) = user["token"].as_str() {
             Access::Token(token.to_owned())
         } else if let Some(certificate_pem) = pem(user, "client-certificate", folder)? {
@@ -84,13 +88,13 @@ impl Target {
             })
         } else {
             bail!(
-                "{} has neither a token nor a client certificate (exec plugins and the like are not supported here)",
+                "{} has neither a token nor a client certificate (exec plugins and other methods are not supported)",
                 path.display()
             );
         };
         let Some(ca_pem) = pem(cluster, "certificate-authority", folder)? else {
             bail!(
-                "{} names no certificate-authority (those of the system are not supported here)",
+                "{} has no certificate-authority (system CAs are not supported)",
                 path.display()
             );
         };
@@ -157,7 +161,7 @@ mod tests {
         };
         let target = Target {
             url: "https://127.0.0.1:1".into(),
-            ca_pem: "authority".into(),
+            ca_pem: "ca".into(),
             access: Access::Certificate(identity),
         };
         target.write(&path).unwrap();
@@ -170,7 +174,7 @@ mod tests {
     fn files_are_found_beside_the_kubeconfig() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("config");
-        fs::write(folder.path().join("ca.pem"), "authority").unwrap();
+        fs::write(folder.path().join("ca.pem"), "ca").unwrap();
         fs::write(
             &path,
             "current-context: here\n\
@@ -180,7 +184,7 @@ mod tests {
         )
         .unwrap();
         let read = Target::read(&path).unwrap();
-        assert_eq!(read.ca_pem, "authority");
+        assert_eq!(read.ca_pem, "ca");
         assert!(matches!(read.access, Access::Token(token) if token == "secret"));
     }
 
@@ -204,7 +208,7 @@ mod tests {
         );
         assert!(exec.to_string().contains("exec plugins"));
         let system = why("{server: 'https://example.com'}", "{token: secret}");
-        assert!(system.to_string().contains("of the system"));
+        assert!(system.to_string().contains("system CAs"));
         let gone = why(
             "{server: 'https://[::1]:1', certificate-authority: none.pem}",
             "{token: secret}",

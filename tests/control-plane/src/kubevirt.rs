@@ -20,7 +20,7 @@ pub(crate) fn create(client: &Client) -> anyhow::Result<()> {
                 &definition,
             )?
             .success()
-            .with_context(|| format!("making the kind {}", definition["metadata"]["name"]))?;
+            .with_context(|| format!("cannot create the CRD {}", definition["metadata"]["name"]))?;
     }
     Ok(())
 }

@@ -16,7 +16,7 @@ pub(crate) fn create(client: &Client, count: u32) -> anyhow::Result<()> {
         client
             .post("/api/v1/nodes", &node(&name(index)))?
             .success()
-            .with_context(|| format!("making the virtual node {}", name(index)))?;
+            .with_context(|| format!("cannot create the virtual node {}", name(index)))?;
     }
     Ok(())
 }

@@ -109,17 +109,17 @@ impl Options {
     /// Returns the reason why an existing cluster cannot satisfy these options, if any.
     pub(crate) fn beyond_existing(&self) -> Option<&'static str> {
         if self.own {
-            Some("an existing cluster is not a test's to stop or to sign certificates for")
+            Some("the test needs a dedicated control plane and cannot use an existing cluster")
         } else if !self.api_server_flags.is_empty() {
-            Some("the API server of an existing cluster takes no flags from a test")
+            Some("cannot set API server flags on an existing cluster")
         } else if self.nodes > 0 {
-            Some("virtual nodes are not made in an existing cluster")
+            Some("cannot create virtual nodes in an existing cluster")
         } else if self.pod_start > Duration::ZERO {
-            Some("the pods of an existing cluster start when they do")
+            Some("cannot set a pod start delay on an existing cluster")
         } else if self.kubevirt {
-            Some("kinds are not made in an existing cluster")
+            Some("cannot install the KubeVirt CRDs in an existing cluster")
         } else if self.seed != Seed::default() {
-            Some("an existing cluster is not filled with a test's objects")
+            Some("cannot create seed objects in an existing cluster")
         } else {
             None
         }

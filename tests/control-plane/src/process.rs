@@ -58,7 +58,7 @@ impl Process {
             .stderr(output);
         let child = group
             .spawn(&mut command)
-            .with_context(|| format!("starting {component} ({})", program.display()))?;
+            .with_context(|| format!("cannot start {component} ({})", program.display()))?;
         Ok(Self {
             component,
             child,
@@ -83,8 +83,9 @@ impl Process {
     }
 
     pub(crate) fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        ensure!(!self.ended, "{} has ended", self.component);
-        kill(self.pid()?, signal).with_context(|| format!("{signal} to {}", self.component))
+        ensure!(!self.ended, "{} has exited", self.component);
+        kill(self.pid()?, signal)
+            .with_context(|| format!("cannot send {signal} to {}", self.component))
     }
 
     /// Freezes the process with SIGSTOP and waits until all its threads have stopped. Until then, it may still respond.
@@ -94,10 +95,10 @@ impl Process {
         // `Child` must still reap the process.
         let news = WaitPidFlag::WSTOPPED | WaitPidFlag::WEXITED | WaitPidFlag::WNOWAIT;
         let status = waitid(Id::Pid(self.pid()?), news)
-            .with_context(|| format!("waiting for {} to stop", self.component))?;
+            .with_context(|| format!("cannot wait for {} to stop", self.component))?;
         ensure!(
             matches!(status, WaitStatus::Stopped(..)),
-            "{} has ended",
+            "{} has exited",
             self.component
         );
         Ok(())

@@ -77,7 +77,7 @@ impl Running {
         self.wait("system namespaces", deadline, has_system_namespaces)?;
         if self.options.kubevirt {
             kubevirt::create(&self.client)?;
-            self.wait("kinds of KubeVirt", deadline, kubevirt::is_served)?;
+            self.wait("the KubeVirt CRDs", deadline, kubevirt::is_served)?;
         }
         let users: [(Component, &str, &[&str]); 3] = [
             (
@@ -146,7 +146,7 @@ impl Running {
                 return Ok(());
             }
             if let Some(process) = self.processes.iter_mut().find_map(ended) {
-                bail!("{} ended:\n{}", process.component(), process.tail());
+                bail!("{} exited:\n{}", process.component(), process.tail());
             }
             if Instant::now() >= deadline {
                 let tails: Vec<String> = self
@@ -155,7 +155,7 @@ impl Running {
                     .map(|process| format!("--- {}\n{}", process.component(), process.tail()))
                     .collect();
                 let last = answer.map_or_else(|error| format!(" ({error:#})"), |_| String::new());
-                bail!("no {what} in time{last}:\n{}", tails.join("\n"));
+                bail!("timed out waiting for {what}{last}:\n{}", tails.join("\n"));
             }
             thread::sleep(Duration::from_millis(50));
         }
@@ -197,7 +197,7 @@ impl Running {
     /// Restarts the API server on the same port.
     pub(crate) fn start_api_server(&mut self) -> anyhow::Result<()> {
         if self.position(Component::ApiServer).is_ok() {
-            bail!("kube-apiserver is running");
+            bail!("kube-apiserver is already running");
         }
         let deadline = Instant::now() + self.options.deadline;
         let arguments = arguments::api_server(
@@ -214,7 +214,7 @@ impl Running {
             &self.group,
         )?;
         self.processes.push(process);
-        self.wait("ready API server", deadline, is_ready)
+        self.wait("the API server to become ready", deadline, is_ready)
     }
 
     pub(crate) fn ids(&self) -> Vec<u32> {
@@ -236,7 +236,7 @@ fn start(
 ) -> anyhow::Result<Process> {
     let program = programs
         .get(component)
-        .with_context(|| format!("no program for {component}"))?;
+        .with_context(|| format!("no binary for {component}"))?;
     Process::start(component, program, arguments, files.folder(), group)
 }
 
@@ -256,7 +256,7 @@ fn start_etcd(
             return Ok((process, port));
         }
     }
-    bail!("etcd lost its port {ATTEMPTS} times")
+    bail!("cannot start etcd: its port was already in use in all {ATTEMPTS} attempts")
 }
 
 fn start_api_server(
@@ -276,7 +276,7 @@ fn start_api_server(
             return Ok((process, port, url, client));
         }
     }
-    bail!("kube-apiserver lost its port {ATTEMPTS} times")
+    bail!("cannot start kube-apiserver: its port was already in use in all {ATTEMPTS} attempts")
 }
 
 /// Waits until a process is ready. Returns false if it exited because its port was in use.
@@ -293,7 +293,7 @@ fn until_ready(
                 return Ok(false);
             }
             bail!(
-                "{} ended ({status}):\n{}",
+                "{} exited ({status}):\n{}",
                 process.component(),
                 process.tail()
             );
@@ -303,7 +303,7 @@ fn until_ready(
         }
         if Instant::now() >= deadline {
             bail!(
-                "{} not ready in time:\n{}",
+                "timed out waiting for {} to become ready:\n{}",
                 process.component(),
                 process.tail()
             );

@@ -73,7 +73,7 @@ fn post_all(client: &Client, objects: &[(String, Value)]) -> anyhow::Result<()> 
         for worker in workers {
             worker
                 .join()
-                .map_err(|_| anyhow::anyhow!("a thread that makes objects panicked"))??;
+                .map_err(|_| anyhow::anyhow!("a thread panicked while creating seed objects"))??;
         }
         Ok(())
     })
@@ -92,7 +92,7 @@ fn post(client: &Client, path: &str, object: &Value) -> anyhow::Result<()> {
         let name = object["metadata"]["name"].as_str().unwrap_or_default();
         answer
             .success()
-            .with_context(|| format!("making {name} at {path}"))?;
+            .with_context(|| format!("cannot create {name} at {path}"))?;
         return Ok(());
     }
 }

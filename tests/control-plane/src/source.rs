@@ -82,7 +82,7 @@ fn existing(kubeconfig: PathBuf) -> Result<Source, String> {
         Ok(Source::Existing(kubeconfig))
     } else {
         Err(format!(
-            "{KUBECONFIG_VARIABLE} names {}, which is not a file",
+            "{KUBECONFIG_VARIABLE} is set to {}, which is not a file",
             kubeconfig.display()
         ))
     }

@@ -52,16 +52,20 @@ fn an_api_server_with_its_etcd() {
             .client()
             .unwrap()
             .get("/readyz")
-            .expect_err("nothing listens");
+            .expect_err("the API server is stopped");
         plane.start_api_server().unwrap();
-        plane.start_api_server().expect_err("it is running");
-        let pod = "/api/v1/namespaces/default/pods/lonely";
+        plane
+            .start_api_server()
+            .expect_err("the API server is already running");
+        let pod = "/api/v1/namespaces/default/pods/unscheduled";
         assert_eq!(status(plane.client().unwrap(), pod), 200);
     }
     assert_eq!(plane.exited(), None);
     let log = plane.logs(Component::ApiServer).unwrap();
     assert!(log.contains("Version: v1."), "{log}");
-    plane.logs(Component::Kwok).expect_err("never started");
+    plane
+        .logs(Component::Kwok)
+        .expect_err("kwok was never started");
 
     nothing_is_left_after(plane);
 }
@@ -114,11 +118,13 @@ fn rights_are_checked(plane: &ControlPlane) {
         let path = format!("/apis/{rbac}/v1/{resource}");
         admin.post(&path, &object).unwrap().success().unwrap();
     }
-    until("a reader reads", || status(&visitor, pods) == 200);
+    until("the role binding takes effect", || {
+        status(&visitor, pods) == 200
+    });
 
     plane
         .kubeconfig_for_user("many", &["a", "b", "c"])
-        .expect_err("three groups");
+        .expect_err("a certificate supports at most 2 groups");
 
     let bearer = Client::from_kubeconfig(&plane.kubeconfig_with_token().unwrap()).unwrap();
     assert_eq!(status(&bearer, "/api/v1/secrets"), 200);
@@ -129,7 +135,7 @@ fn pods_are_admitted(plane: &ControlPlane) {
     plane
         .client()
         .unwrap()
-        .post("/api/v1/namespaces/default/pods", &pod("lonely"))
+        .post("/api/v1/namespaces/default/pods", &pod("unscheduled"))
         .unwrap()
         .success()
         .unwrap();
@@ -143,11 +149,11 @@ fn etcd_pauses(plane: &ControlPlane) {
         let answer = plane.client().unwrap().get(namespace);
         answer.is_ok_and(|answer| answer.status == 200)
     };
-    until("etcd answers", || reads(plane));
+    until("etcd responds", || reads(plane));
     plane.pause_etcd().unwrap();
     assert!(!reads(plane));
     plane.resume_etcd().unwrap();
-    until("etcd answers again", || reads(plane));
+    until("etcd responds after resuming", || reads(plane));
 }
 
 fn nothing_is_left_after(plane: ControlPlane) {
@@ -196,7 +202,7 @@ fn virtual_nodes_run_pods() {
         let list = admin.get(pods).unwrap().json();
         list["items"].as_array().cloned().unwrap_or_default()
     };
-    until("four pods run", || {
+    until("4 pods are running", || {
         pods()
             .iter()
             .filter(|pod| pod["status"]["phase"] == "Running")
@@ -220,7 +226,7 @@ fn virtual_nodes_run_pods() {
         .unwrap()
         .success()
         .unwrap();
-    until("no pods", || pods().is_empty());
+    until("all pods are deleted", || pods().is_empty());
     nothing_is_left_after(plane);
 }
 
@@ -241,14 +247,18 @@ fn virtual_machine_instances_run_and_go() {
     admin.post(instances, &object).unwrap().success().unwrap();
     let vmi = format!("{instances}/vmi");
     let read = || admin.get(&vmi).unwrap().json();
-    until("it runs", || read()["status"]["phase"] == "Running");
+    until("the VMI is running", || {
+        read()["status"]["phase"] == "Running"
+    });
     let status = &read()["status"];
     let transitions = status["phaseTransitionTimestamps"].as_array().unwrap();
     let phases: Vec<_> = transitions.iter().map(|at| &at["phase"]).collect();
     assert_eq!(phases, ["Pending", "Scheduling", "Scheduled", "Running"]);
     assert_eq!(status["conditions"][0]["status"], "True");
     admin.delete(&vmi).unwrap().success().unwrap();
-    until("it is gone", || admin.get(&vmi).unwrap().status == 404);
+    until("the VMI is deleted", || {
+        admin.get(&vmi).unwrap().status == 404
+    });
 }
 
 fn pod(name: &str) -> Value {
@@ -265,7 +275,7 @@ fn an_api_server_that_cannot_start_says_why() {
     let options = Options::api_server().api_server_flag("--no-such-flag");
     match ControlPlane::start_or_skip(options) {
         Ok(None) => {}
-        Ok(Some(_)) => panic!("started with a wrong flag"),
+        Ok(Some(_)) => panic!("the API server started despite an unknown flag"),
         Err(error) => assert!(
             format!("{error:#}").contains("unknown flag: --no-such-flag"),
             "{error:#}"

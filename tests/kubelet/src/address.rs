@@ -33,7 +33,9 @@ impl Block {
                     _taken: taken,
                 })
             })
-            .context("every block of loopback addresses is taken (port 10250 of 127.0.x.254)")
+            .context(
+                "no free block of loopback addresses: port 10250 is in use on every 127.0.x.254",
+            )
     }
 
     /// The address of the node with this index.
@@ -41,7 +43,7 @@ impl Block {
         let last = FIRST_NODE
             .checked_add(index)
             .filter(|last| *last < 254)
-            .context("more nodes than addresses")?;
+            .context("too many nodes for one address block")?;
         Ok(Ipv4Addr::new(127, 0, self.third, last))
     }
 
@@ -79,7 +81,8 @@ mod tests {
         assert_ne!(one.take_pod(), Some(first));
         one.give_back(first);
         assert_eq!(one.take_pod(), Some(first));
-        one.node(100).expect_err("more nodes than addresses");
+        one.node(100)
+            .expect_err("the node index is outside the block");
         for _ in 0..FIRST_NODE {
             one.take_pod();
         }

@@ -99,7 +99,7 @@ impl Container {
             return Some(("ErrImagePull", message));
         }
         api::list(&self.spec["command"]).is_empty().then(|| {
-            let message = "no command specified, and images are not looked at";
+            let message = "no command specified, and the test kubelet ignores images";
             ("CreateContainerError", message.to_owned())
         })
     }

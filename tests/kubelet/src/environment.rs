@@ -65,10 +65,10 @@ fn from(client: &Client, pod: &Value, source: &Value) -> anyhow::Result<Option<S
         return match data.remove(key) {
             Some(bytes) => Ok(Some(String::from_utf8(bytes)?)),
             None if optional => Ok(None),
-            None => bail!("there is no key {key:?} in {resource} {name:?}"),
+            None => bail!("key {key:?} not found in {resource} {name:?}"),
         };
     }
-    bail!("an unknown source: {source}");
+    bail!("unsupported valueFrom source: {source}");
 }
 
 /// Resolves a downward API field path.
@@ -93,7 +93,7 @@ pub(crate) fn field(pod: &Value, path: &str) -> anyhow::Result<String> {
         "spec.serviceAccountName" => &pod["spec"]["serviceAccountName"],
         "status.podIP" | "status.podIPs" => &pod["status"]["podIP"],
         "status.hostIP" | "status.hostIPs" => &pod["status"]["hostIP"],
-        _ => bail!("the field {path:?} is not played here"),
+        _ => bail!("the test kubelet does not support the field path {path:?}"),
     };
     Ok(api::text(value).to_owned())
 }
@@ -170,6 +170,6 @@ mod tests {
         ] {
             assert_eq!(field(&pod, path).unwrap(), expected, "{path}");
         }
-        field(&pod, "spec.containers").expect_err("not of the downward API");
+        field(&pod, "spec.containers").expect_err("not a downward API field");
     }
 }

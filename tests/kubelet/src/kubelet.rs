@@ -85,7 +85,7 @@ impl Kubelet {
     pub fn start(plane: &ControlPlane, nodes: Nodes) -> anyhow::Result<Self> {
         ensure!(
             !plane.is_external(),
-            "an existing cluster has kubelets of its own"
+            "cannot start the test kubelet in an existing cluster"
         );
         let folder = tempfile::Builder::new().prefix("kubelet-").tempdir()?;
         let shared = Arc::new(Shared {
@@ -99,7 +99,7 @@ impl Kubelet {
         fs::create_dir_all(shared.programs())?;
         for (name, path) in &nodes.programs {
             symlink(path, shared.programs().join(name))
-                .with_context(|| format!("installing {name}"))?;
+                .with_context(|| format!("cannot install the program {name}"))?;
         }
         let registered = node::register(&shared.client, &nodes, &shared.block)?;
         node::until_usable(&shared.client, &registered)?;
@@ -134,8 +134,9 @@ impl Kubelet {
     /// A container's stdout and stderr so far, across restarts and across pods of the same name.
     pub fn log(&self, namespace: &str, pod: &str, container: &str) -> anyhow::Result<String> {
         let path = self.shared.log_file(namespace, pod, container);
-        let bytes = fs::read(path)
-            .with_context(|| format!("{namespace}/{pod} has no log of {container:?}"))?;
+        let bytes = fs::read(path).with_context(|| {
+            format!("pod {namespace}/{pod} has no log for container {container:?}")
+        })?;
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
@@ -203,7 +204,7 @@ impl Dispatcher {
             if renewed.elapsed() >= RENEWAL {
                 renewed = Instant::now();
                 if let Err(why) = node::renew(&self.shared.client, &self.nodes) {
-                    eprintln!("kubelet: renewing leases: {why:#}");
+                    eprintln!("kubelet: cannot renew node leases: {why:#}");
                 }
             }
         }

@@ -47,7 +47,7 @@ fn address(client: &Client, asking: &Value, name: &str, namespace: &str) -> anyh
     let path = format!("/api/v1/namespaces/{namespace}/services/{name}");
     let service = client.get(&path)?.success()?.json();
     let Some(selector) = service["spec"]["selector"].as_object() else {
-        bail!("{name}.{namespace}{SUFFIX}: a service without a selector");
+        bail!("cannot resolve {name}.{namespace}{SUFFIX}: the Service has no selector");
     };
     // A container may refer to its own Service. Its pod cannot be ready before the container starts, so do not wait for
     // it.
@@ -71,7 +71,7 @@ fn address(client: &Client, asking: &Value, name: &str, namespace: &str) -> anyh
         .find(|pod| pod["status"]["phase"] == "Running");
     match running {
         Some(pod) => Ok(api::text(&pod["status"]["podIP"]).to_owned()),
-        None => bail!("{name}.{namespace}{SUFFIX}: no pod of it runs"),
+        None => bail!("cannot resolve {name}.{namespace}{SUFFIX}: the Service has no running pod"),
     }
 }
 

@@ -105,7 +105,7 @@ pub(crate) fn register(client: &Client, nodes: &Nodes, block: &Block) -> anyhow:
                 client
                     .post(path, object)?
                     .success()
-                    .with_context(|| format!("registering {}", node.name))?;
+                    .with_context(|| format!("cannot register node {}", node.name))?;
             }
             Ok(node)
         })
@@ -127,7 +127,7 @@ pub(crate) fn until_usable(client: &Client, nodes: &[Node]) -> anyhow::Result<()
             }
             ensure!(
                 Instant::now() < end,
-                "{} keeps its taint of new nodes; is there a controller manager?",
+                "node {} still has the not-ready taint; check that the controller manager is running",
                 node.name
             );
             thread::sleep(Duration::from_millis(100));

@@ -40,7 +40,7 @@ pub(crate) fn live(shared: &Arc<Shared>, pod: Value, node: Ipv4Addr, orders: &Re
     };
     let Some(address) = address else {
         eprintln!(
-            "kubelet: no address is left for {}",
+            "kubelet: no free IP address for pod {}",
             pod["metadata"]["name"]
         );
         return;
@@ -256,7 +256,10 @@ impl<'a> Pod<'a> {
     /// Resolves a container's command, environment and working directory.
     fn invocation(&self, container: &Value) -> anyhow::Result<Invocation> {
         let client = &self.shared.client;
-        let volumes = self.volumes.as_ref().context("no volumes")?;
+        let volumes = self
+            .volumes
+            .as_ref()
+            .context("the volumes have not been prepared")?;
         let mounts = volumes::mounts(container, volumes)?;
         let mut given = self.given();
         if let Some(account) = mounts.real(SERVICE_ACCOUNT) {
@@ -347,7 +350,10 @@ impl<'a> Pod<'a> {
             Ok(_) => self.told = news,
             Err(why) => {
                 self.told = Value::Null;
-                eprintln!("kubelet: status of {:?}: {why:#}", self.name());
+                eprintln!(
+                    "kubelet: cannot update the status of pod {:?}: {why:#}",
+                    self.name()
+                );
             }
         }
     }
@@ -388,8 +394,12 @@ impl<'a> Pod<'a> {
                 // The pod is already gone, or another pod now has its name.
                 Ok(answer) if matches!(answer.status, 404 | 409) => return,
                 Ok(answer) if answer.status < 300 => return,
-                Ok(answer) => eprintln!("kubelet: deleting {:?}: {}", self.name(), answer.text),
-                Err(why) => eprintln!("kubelet: deleting {:?}: {why:#}", self.name()),
+                Ok(answer) => eprintln!(
+                    "kubelet: cannot delete pod {:?}: {}",
+                    self.name(),
+                    answer.text
+                ),
+                Err(why) => eprintln!("kubelet: cannot delete pod {:?}: {why:#}", self.name()),
             }
             if orders.recv_timeout(RETRY) == Ok(Order::Kill) {
                 return;

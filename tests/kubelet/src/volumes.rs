@@ -39,7 +39,7 @@ pub(crate) fn mounts(container: &Value, volumes: &Volumes) -> anyhow::Result<Mou
         let name = api::text(&mount["name"]);
         let volume = volumes
             .get(name)
-            .with_context(|| format!("there is no volume {name:?}"))?;
+            .with_context(|| format!("volume {name:?} not found"))?;
         let place = inside(volume, api::text(&mount["subPath"]))?;
         let path = api::text(&mount["mountPath"]).trim_end_matches('/');
         Ok((path.to_owned(), place))
@@ -63,7 +63,9 @@ fn fill(client: &Client, pod: &Value, volume: &Value, place: &Path) -> anyhow::R
             return project(client, pod, &json!({kind: volume[kind]}), mode, place);
         }
     }
-    bail!("only configMap, secret, emptyDir, downwardAPI and projected are played here");
+    bail!(
+        "unsupported volume type: the test kubelet supports only configMap, secret, emptyDir, downwardAPI and projected"
+    );
 }
 
 fn mode(value: &Value) -> u32 {
@@ -88,7 +90,7 @@ fn project(
             // A secret volume uses `secretName`, while a projection uses `name`.
             let name = source["name"].as_str().or(source["secretName"].as_str());
             let optional = source["optional"] == true;
-            let name = name.context("a name is missing")?;
+            let name = name.context("the volume source has no name")?;
             let data = data(client, namespace, resource, name, optional)?;
             return keys(&data, source, mode, place);
         }
@@ -111,7 +113,7 @@ fn project(
         }
         return Ok(());
     }
-    bail!("an unknown source: {source}");
+    bail!("unsupported volume source: {source}");
 }
 
 /// Writes the keys of a ConfigMap or Secret as files: all keys, or those that `items` selects.
@@ -121,7 +123,7 @@ fn keys(data: &Data, source: &Value, mode: u32, place: &Path) -> anyhow::Result<
             let key = api::text(&item["key"]);
             let bytes = data
                 .get(key)
-                .with_context(|| format!("there is no key {key:?}"))?;
+                .with_context(|| format!("key {key:?} not found"))?;
             let mode = item["mode"]
                 .as_u64()
                 .and_then(|mode| u32::try_from(mode).ok())
@@ -196,7 +198,9 @@ fn request_token(
     let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
     let answer = client.post(&path, &request)?.success()?.json();
     let token = answer["status"]["token"].as_str();
-    Ok(token.context("an answer without a token")?.to_owned())
+    Ok(token
+        .context("the TokenRequest response has no token")?
+        .to_owned())
 }
 
 /// Joins a path to a volume's directory. Rejects paths that escape the volume.
@@ -204,7 +208,7 @@ fn inside(place: &Path, path: &str) -> anyhow::Result<PathBuf> {
     let stays = Path::new(path)
         .components()
         .all(|part| matches!(part, Component::Normal(_)));
-    ensure!(stays, "{path:?} leads out of its volume");
+    ensure!(stays, "path {path:?} escapes its volume");
     // Joining an empty path would add a trailing slash.
     Ok(if path.is_empty() {
         place.to_owned()

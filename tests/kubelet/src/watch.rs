@@ -34,7 +34,7 @@ pub(crate) fn follow(shared: &Arc<Shared>, events: &Sender<Event>) {
             if shared.is_stopped() {
                 return;
             }
-            eprintln!("kubelet: watching pods: {why:#}");
+            eprintln!("kubelet: cannot watch pods: {why:#}");
             thread::sleep(Duration::from_millis(300));
         }
     }
@@ -51,7 +51,7 @@ fn list_and_watch(shared: &Shared, events: &Sender<Event>) -> anyhow::Result<()>
         let limit = Duration::from_secs(WATCH_SECONDS + 10);
         let opened = shared.client.open("GET", &path, &[], None, limit)?;
         if opened.status != 200 {
-            bail!("status {}", opened.status);
+            bail!("the watch request failed with HTTP {}", opened.status);
         }
         for line in BufReader::new(opened.body).lines() {
             let mut event: Value = serde_json::from_str(&line?)?;

@@ -85,7 +85,7 @@ static WORLD: LazyLock<World> = LazyLock::new(|| {
     let plane = ControlPlane::start(options()).unwrap();
     let nodes = Nodes::new(2)
         .label("node-lifecycle", "on-demand")
-        .program("say", "/bin/echo");
+        .program("print", "/bin/echo");
     let kubelet = Kubelet::start(&plane, nodes).unwrap();
     World { plane, kubelet }
 });
@@ -115,7 +115,7 @@ fn a_pod_prints_and_exits() {
     let Some(world) = world() else { return };
     let space = "prints";
     world.namespace(space);
-    world.create(space, "pods", &pod("good", &["say", "hello", "world"]));
+    world.create(space, "pods", &pod("good", &["print", "hello", "world"]));
     world.create(space, "pods", &shell("bad", "echo oh; exit 3"));
     world.create(space, "pods", &pod("none", &["/no/such/program"]));
     let mut unpullable = shell("unpullable", "exit 0");
@@ -140,7 +140,7 @@ fn a_pod_prints_and_exits() {
     let none = world.until_phase(space, "none", "Failed");
     let exit = &none["status"]["containerStatuses"][0]["state"]["terminated"];
     assert_eq!(exit["reason"], "StartError", "{exit}");
-    eventually("an image that cannot be pulled", || {
+    eventually("the pod reports ErrImagePull", || {
         let pod = world.pod(space, "unpullable");
         let reason = &pod["status"]["containerStatuses"][0]["state"]["waiting"]["reason"];
         (reason == "ErrImagePull")
@@ -152,7 +152,7 @@ fn a_pod_prints_and_exits() {
 #[test]
 fn variables_and_files_are_brought_to_a_pod() {
     let Some(world) = world() else { return };
-    let space = "brings";
+    let space = "inputs";
     world.namespace(space);
     let mut reader = shell(
         "reader",
@@ -186,7 +186,7 @@ fn variables_and_files_are_brought_to_a_pod() {
     ]);
     world.create(space, "pods", &reader);
     // The pod waits until its ConfigMap and Secret exist.
-    eventually("it waits", || {
+    eventually("the pod waits for its ConfigMap", || {
         let pod = world.pod(space, "reader");
         let waiting = &pod["status"]["containerStatuses"][0]["state"]["waiting"];
         let message = waiting["message"].as_str().unwrap_or_default();
@@ -204,7 +204,7 @@ fn variables_and_files_are_brought_to_a_pod() {
     let log = world.log(space, "reader");
     let (first, rest) = log.split_once('\n').unwrap();
     assert!(
-        first.starts_with("reader brings node-1 hi s3cret hi-node-1 --config=/"),
+        first.starts_with("reader inputs node-1 hi s3cret hi-node-1 --config=/"),
         "{log}"
     );
     assert!(first.ends_with("/settings/a.txt=reader"), "{log}");
@@ -237,7 +237,7 @@ fn a_job_is_done() {
 #[test]
 fn containers_are_started_again_by_their_policy() {
     let Some(world) = world() else { return };
-    let space = "again";
+    let space = "restart";
     world.namespace(space);
     let mut third = shell("third", "echo x >>/count/n; test $(wc -l </count/n) -ge 3");
     third["spec"]["restartPolicy"] = json!("OnFailure");
@@ -258,7 +258,7 @@ fn containers_are_started_again_by_their_policy() {
     let mut never = shell("loop", "exit 1");
     never["spec"]["restartPolicy"] = json!("Always");
     world.create(space, "pods", &never);
-    eventually("a crash loop", || {
+    eventually("the pod is in CrashLoopBackOff", || {
         let status = world.pod(space, "loop")["status"]["containerStatuses"][0].clone();
         let is_back_off = status["state"]["waiting"]["reason"] == "CrashLoopBackOff";
         let exit = &status["lastState"]["terminated"]["exitCode"];
@@ -270,7 +270,7 @@ fn containers_are_started_again_by_their_policy() {
 
 /// Waits for the two PIDs that a pod writes to its log. In a container command, `$$$$` expands to the shell's `$$`.
 fn ids(kubelet: &Kubelet, space: &str, name: &str) -> Vec<Pid> {
-    eventually("numbers of processes", || {
+    eventually("the pod logs its PIDs", || {
         let log = kubelet
             .log(space, name, "app")
             .map_err(|why| why.to_string())?;
@@ -285,7 +285,7 @@ fn ids(kubelet: &Kubelet, space: &str, name: &str) -> Vec<Pid> {
 #[track_caller]
 fn are_gone(ids: &[Pid]) {
     for id in ids {
-        eventually("processes are gone", || match kill(*id, None) {
+        eventually("the process exits", || match kill(*id, None) {
             Err(Errno::ESRCH) => Ok(()),
             other => Err(format!("{id}: {other:?}")),
         });
@@ -300,7 +300,7 @@ fn a_deleted_pod_is_asked_to_end_and_then_killed() {
     let polite = "trap 'echo bye; exit 0' TERM; sleep 600 & echo $$$$ $!; wait";
     let deaf = "trap '' TERM; sleep 600 & echo $$$$ $!; while :; do sleep 1; done";
     let mut ids_of_all = Vec::new();
-    for (name, script) in [("polite", polite), ("deaf", deaf)] {
+    for (name, script) in [("handles-term", polite), ("ignores-term", deaf)] {
         let mut pod = shell(name, script);
         pod["metadata"]["labels"] = json!({"which": name});
         world.create(space, "pods", &pod);
@@ -320,7 +320,7 @@ fn a_deleted_pod_is_asked_to_end_and_then_killed() {
             pod.is_null().then_some(()).ok_or(pod.to_string())
         });
     }
-    assert!(world.log(space, "polite").ends_with("bye\n"));
+    assert!(world.log(space, "handles-term").ends_with("bye\n"));
     are_gone(&ids_of_all);
 }
 
@@ -354,10 +354,10 @@ fn the_token_of_a_service_account_is_let_in() {
     );
     let account = "/var/run/secrets/kubernetes.io/serviceaccount";
     let script = format!(
-        "A={account}; ask() {{ curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert $A/ca.crt \
+        "A={account}; get() {{ curl -s -o /dev/null -w '%{{http_code}}\\n' --cacert $A/ca.crt \
          -H \"Authorization: Bearer $(cat $A/token)\" \
          https://$KUBERNETES_SERVICE_HOST:$KUBERNETES_SERVICE_PORT/api/v1/namespaces/$(cat $A/namespace)/$1; }}; \
-         ask configmaps/kube-root-ca.crt; ask secrets; test -f $KUBECONFIG && echo kubeconfig"
+         get configmaps/kube-root-ca.crt; get secrets; test -f $KUBECONFIG && echo kubeconfig"
     );
     let mut pod = shell("reader", &script);
     pod["spec"]["serviceAccountName"] = json!("reader");
@@ -421,7 +421,7 @@ fn containers_die_on_request_and_are_started_again() {
     let ids = ids(&world.kubelet, space, "victim");
     world.kubelet.crash(space, "victim");
     are_gone(&ids);
-    eventually("a new start", || {
+    eventually("the container restarts", || {
         let pod = world.pod(space, "victim");
         let status = &pod["status"]["containerStatuses"][0];
         let died = status["lastState"]["terminated"]["exitCode"] == 137;

@@ -27,7 +27,9 @@ impl Accepted {
             if let Some(reason) = reason {
                 accepted.push((reason.to_owned(), Vec::new()));
             } else {
-                let (_, patterns) = accepted.last_mut().context("a pattern without a reason")?;
+                let (_, patterns) = accepted
+                    .last_mut()
+                    .context("a pattern appears before the first [reason] line")?;
                 patterns.push(Regex::new(line).with_context(|| line.to_owned())?);
             }
         }

@@ -56,7 +56,7 @@ pub fn differences(original: &Trace, ours: &Trace, by_lot: bool, clock: Clock) -
         if let Some(first) = only.first() {
             let count = only.len();
             lines.push(format!(
-                "left behind only by {who}: {count}, such as {first}"
+                "leftover objects only after {who}: {count}, such as {first}"
             ));
         }
     }
@@ -153,7 +153,7 @@ fn objects(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
             if let Some((name, one, other)) = found.first() {
                 let (one, other, count) = (shown(one), shown(other), names.len());
                 lines.push(format!(
-                    "{kind}: {path} is {one} | {other} (in {count}, such as {name})"
+                    "{kind}: {path} is {one} | {other} (objects affected: {count}, such as {name})"
                 ));
             }
         }
@@ -239,7 +239,7 @@ fn pace(kind: &str, mut one: Vec<u64>, mut other: Vec<u64>, clock: Clock) -> Opt
     let (one, other) = (one as f64 / 1000.0, other as f64 / 1000.0);
     let number = at + 1;
     Some(format!(
-        "{kind}: request {number} of {count} comes after {one:.1} s | {other:.1} s"
+        "{kind}: request {number} of {count} is sent after {one:.1} s | {other:.1} s"
     ))
 }
 
@@ -273,7 +273,9 @@ fn order(one: &Kinds<'_>, other: &Kinds<'_>) -> Vec<String> {
         };
         let (one, other) = pairs.changed.first()?;
         (count > by_chance).then(|| {
-            format!("{first} {one} is over before {second} {other} begins | is not ({count} pairs)")
+            format!(
+                "{first} {one} finishes before {second} {other} starts | does not ({count} pairs)"
+            )
         })
     });
     lines.collect()

@@ -1,6 +1,9 @@
 //! `originals FILE…` runs each file with its original tool and with kperf-host, and reports the differences.
 
-#![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
+#![allow(
+    clippy::print_stdout,
+    reason = "the command reports to the user on stdout"
+)]
 
 mod results;
 mod run;
@@ -40,7 +43,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(1),
         Err(error) => {
-            eprintln!("no comparison: {error:#}");
+            eprintln!("error: the comparison failed: {error:#}");
             ExitCode::from(2)
         }
     }
@@ -78,7 +81,7 @@ fn compare(arguments: Arguments) -> anyhow::Result<bool> {
     }
     println!(
         "{:<48}{:>9}{:>9}{:>9}{:>9}",
-        "file", "original", "here", "meant", "differs"
+        "file", "original", "ours", "accepted", "differs"
     );
     for (row, _) in &rows {
         println!("{row}");
@@ -115,7 +118,7 @@ fn row(file: &Path, tool: Tool, original: &Ran, ours: &Ran, accepted: &Accepted)
                 .any(|one| line.starts_with(one))
         };
         for line in ours.said.lines().filter(is_said) {
-            println!("  kperf-host says: {line}");
+            println!("  kperf-host stderr: {line}");
         }
     }
     let (one, other) = (original.trace.requests.len(), ours.trace.requests.len());

@@ -69,12 +69,17 @@ impl Programs {
                 "kube-burner",
             ),
             Tool::Kperf => ("github.com/Azure/kperf", "v0.3.5", "kperf"),
-            Tool::ClusterLoader2 => anyhow::bail!("--original PATH names ClusterLoader2's program"),
+            Tool::ClusterLoader2 => anyhow::bail!(
+                "ClusterLoader2 cannot be built automatically; pass its binary with --original PATH"
+            ),
         };
         let module = GoModule::published(module, version, name).map_err(anyhow::Error::msg)?;
         let package = format!("./cmd/{name}");
         let path = module.programs(&[(name, &package)])?.pop();
-        Ok(Side::Original(tool, path.context("Go built nothing")?))
+        Ok(Side::Original(
+            tool,
+            path.context("`go build` produced no binary")?,
+        ))
     }
 }
 
@@ -109,13 +114,13 @@ pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
     let plane = ControlPlane::start(options)?;
     ensure!(
         !plane.is_external(),
-        "an existing cluster has no audit log for this"
+        "cannot compare on an existing cluster, because its audit log is not available"
     );
     let kubeconfig = plane.kubeconfig_for_user(USER, &["system:masters"])?;
 
     let mut command = command(side, file, &kubeconfig, folder.path(), keep)?;
     command
-        .current_dir(file.parent().context("a folder")?)
+        .current_dir(file.parent().context("the file has no parent directory")?)
         .stdin(Stdio::null())
         .env_remove("KUBECONFIG")
         .env("HOME", folder.path());
@@ -131,7 +136,7 @@ pub(crate) fn run(side: &Side, file: &Path, keep: bool) -> anyhow::Result<Ran> {
     };
     ensure!(
         !trace.requests.is_empty() || ran.code == Some(0),
-        "{} did nothing with {}:\n{}{}",
+        "{} failed without sending any requests for {}:\n{}{}",
         trace.tool,
         file.display(),
         ran.stdout,

@@ -26,7 +26,10 @@ impl Tool {
         } else if has("steps:") {
             Ok(Self::ClusterLoader2)
         } else {
-            bail!("{} is no file of a known tool", file.display())
+            bail!(
+                "{} is not a kube-burner, kperf or ClusterLoader2 file",
+                file.display()
+            )
         }
     }
 

@@ -152,7 +152,7 @@ impl fmt::Display for Trace {
 
 pub(crate) fn record(line: &str) -> anyhow::Result<Option<Record<'_>>> {
     Record::read(line.as_bytes())
-        .map_err(|()| anyhow!("this is no request"))
+        .map_err(|()| anyhow!("the line is not a valid request record"))
         .with_context(|| line.chars().take(200).collect::<String>())
 }
 

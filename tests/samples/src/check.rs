@@ -49,7 +49,10 @@ pub fn assert_strangers<T: Tool>() {
         }
     }
     assert!(failures.is_empty(), "{}\n", failures.join("\n"));
-    println!("{}: {refused} samples of other benchmarks refused", T::NAME);
+    println!(
+        "{}: {refused} samples of other benchmarks rejected",
+        T::NAME
+    );
 }
 
 /// Returns the output as captured, and with both streams combined, as a worker with a single pipe may receive it.
@@ -106,7 +109,7 @@ fn compare(expected: &Expected, found: &Result<Vec<Metric>, ToolError>) -> Resul
                 .filter(|metric| !metrics.iter().any(|want| want.name == metric.name))
                 .collect();
             Err(format!(
-                "{} metrics, not {}: {extra:?}",
+                "found {} metrics, expected {}; unexpected: {extra:?}",
                 found.len(),
                 metrics.len()
             ))

@@ -38,7 +38,7 @@ pub fn assert_survives<T: Tool>(least: usize) {
         let line_ends = text.match_indices('\n').map(|(place, _)| place + 1);
         for length in (0..text.len()).step_by(stride).chain(line_ends) {
             check_cut::<T>(sample, length);
-            *counts.entry("cut").or_default() += 1;
+            *counts.entry("truncated").or_default() += 1;
         }
     }
 
@@ -51,9 +51,9 @@ pub fn assert_survives<T: Tool>(least: usize) {
         let other = &random.pick(other).output;
         let (kind, stdout) = match random.below(6) {
             0 => ("spliced", splice(&mut random, text, &other.stdout)),
-            1 | 2 => ("flipped", flip(&mut random, text)),
-            3 => ("repeated", repeat(&mut random, text)),
-            4 => ("renumbered", renumber(&mut random, text)),
+            1 | 2 => ("bits flipped", flip(&mut random, text)),
+            3 => ("lines duplicated", repeat(&mut random, text)),
+            4 => ("number replaced", renumber(&mut random, text)),
             _ => {
                 let stdout = interleave(&mut random, text, &NOISE);
                 check_same::<T>(sample, &stdout, "interleaved");
@@ -88,7 +88,7 @@ pub fn assert_survives<T: Tool>(least: usize) {
         *counts.entry(kind).or_default() += 1;
         done += 1;
     }
-    println!("{}: {done} damaged outputs {counts:?}", T::NAME);
+    println!("{}: {done} mutated outputs {counts:?}", T::NAME);
 }
 
 /// Asserts that a parser rejects large, highly repetitive outputs. A parser with quadratic running time would make this
@@ -138,11 +138,14 @@ pub fn assert_bounded<T: Tool>() {
                 ..Output::default()
             };
             let found = T::parse(&output);
-            assert!(found.is_err(), "{unit} gave {found:?}");
+            assert!(
+                found.is_err(),
+                "repeating {unit} should fail, but parsed to {found:?}"
+            );
             tried += 1;
         }
     }
-    println!("{}: {tried} outputs of 200 kB refused", T::NAME);
+    println!("{}: {tried} outputs of 200 kB rejected", T::NAME);
 }
 
 /// Checks the invariants that hold for any output.
@@ -173,9 +176,13 @@ fn check_cut<T: Tool>(sample: &Sample, length: usize) {
             ..sample.output.clone()
         };
         let found = T::parse(&output);
-        assert!(found.is_err(), "{} cut at {length}: {found:?}", sample.case);
+        assert!(
+            found.is_err(),
+            "{} truncated at {length}: {found:?}",
+            sample.case
+        );
     }
-    check_same::<T>(sample, &stdout, "cut");
+    check_same::<T>(sample, &stdout, "truncated");
 }
 
 fn is_one_object(text: &str) -> bool {
@@ -204,7 +211,7 @@ fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
             let stderr_mattered = !sample.output.stderr.is_empty() && output.stderr.is_empty();
             assert!(
                 stderr_mattered,
-                "{} {kind}: an error became {found:?}",
+                "{} {kind}: expected an error, found {found:?}",
                 sample.case
             );
             continue;
@@ -216,7 +223,7 @@ fn check_same<T: Tool>(sample: &Sample, stdout: &str, kind: &str) {
             });
             assert!(
                 known,
-                "{} {kind}: {metric:?} is not in the whole\n{stdout}",
+                "{} {kind}: {metric:?} is not in the original output\n{stdout}",
                 sample.case
             );
         }

@@ -7,7 +7,7 @@
 #![expect(
     clippy::panic,
     clippy::print_stdout,
-    reason = "support of tests: whatever goes wrong here is a failed test, and tests print how much they tried"
+    reason = "test support: any error here is a test failure, and tests print how many inputs they checked"
 )]
 
 mod check;
@@ -161,13 +161,20 @@ mod tests {
                 let name = entry.unwrap().file_name().into_string().unwrap();
                 let (case, _) = name.rsplit_once('.').unwrap();
                 let case = format!("{tool}/{case}");
-                assert!(cases.contains(&case), "{name} has no expectation");
+                assert!(
+                    cases.contains(&case),
+                    "{name} is missing from expected.json"
+                );
                 files += 1;
             }
         }
         let manifest: Vec<Captured> = read_json("manifest.json");
         for run in &manifest {
-            assert!(cases.contains(&run.case), "{} has no expectation", run.case);
+            assert!(
+                cases.contains(&run.case),
+                "{} is missing from expected.json",
+                run.case
+            );
         }
         println!("{files} files, {} samples", cases.len());
     }

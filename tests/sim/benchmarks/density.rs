@@ -197,7 +197,7 @@ fn options_of_a_density_workload() {
     );
     let refused = run(&global, 5);
     let said = format!("{}{}", refused.stdout, refused.stderr);
-    assert!(said.contains("live in no namespace"), "{said}");
+    assert!(said.contains("are cluster-scoped, but namespace"), "{said}");
     kperf.assert_clean(sim.kubeconfig(), None);
     let ran = kperf
         .run(&[

@@ -48,7 +48,7 @@ impl Moment {
     /// Waits until the run reaches this checkpoint or ends.
     fn come(self, run: &mut Program, sim: &SimServer) {
         if matches!(self, Self::Begun) {
-            run.until_line("its id", |line| line.starts_with("run r"));
+            run.until_line("the run ID", |line| line.starts_with("run r"));
             return;
         }
         let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
@@ -66,7 +66,7 @@ impl Moment {
             let is_here = is_here || run.has_ended();
             is_here
                 .then_some(())
-                .ok_or(format!("{there} of {most} are there"))
+                .ok_or(format!("{there} ConfigMaps exist, the peak was {most}"))
         });
     }
 }
@@ -130,7 +130,7 @@ fn an_interrupt_keeps_the_times_of_pods() {
     ] {
         let flags = ["--kubeconfig", sim.kubeconfig(), "--output=json=r.json"];
         let mut run = kperf.start(&[&["run"], run, &flags].concat());
-        run.until("ten pods that run", || {
+        run.until("ten running pods", || {
             let list = "/api/v1/pods?fieldSelector=status.phase%3DRunning";
             let list = client.get(list).unwrap().json();
             let count = list["items"].as_array().map_or(0, Vec::len);
@@ -250,7 +250,7 @@ fn a_clean_up_that_is_cut_short_says_so() {
         "--kubeconfig",
         sim.kubeconfig(),
     ]);
-    let line = run.until_line("its id", |line| line.starts_with("run r"));
+    let line = run.until_line("the run ID", |line| line.starts_with("run r"));
     let id = line.split([' ', ':']).nth(1).unwrap();
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
     let path = format!("/api/v1/namespaces/held-{id}/configmaps/held");
@@ -265,12 +265,12 @@ fn a_clean_up_that_is_cut_short_says_so() {
     run.interrupt();
     until(&mut run, "deletionTimestamp");
     run.interrupt();
-    run.until_says("giving up what is in flight");
+    run.until_says("aborting in-flight requests");
     run.interrupt();
     let ran = run.end().expect(130);
     let last = ran.stderr.lines().last().unwrap();
     assert!(
-        last.contains(&format!("`kperf-host cleanup --run {id}` deletes them")),
+        last.contains(&format!("delete them with `kperf-host cleanup --run {id}`")),
         "{}",
         ran.stderr
     );
@@ -291,7 +291,7 @@ fn a_deaf_benchmark_ends() {
     ]);
     // The Deployment is the last object that the benchmark creates before it stops responding.
     let client = Client::from_kubeconfig(&sim.kubeconfig).unwrap();
-    run.until("its Deployment", || {
+    run.until("the benchmark's Deployment", || {
         let list = client.get("/apis/apps/v1/deployments").unwrap().json();
         let items = list["items"].as_array();
         let is_there = items.is_some_and(|items| !items.is_empty());

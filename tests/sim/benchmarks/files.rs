@@ -30,7 +30,7 @@ fn a_stranger_reads_only_what_the_user_chose() {
     for ran in run(&["--files", "work"]) {
         ran.says(&[
             "[file] OK kind: Pod",
-            "`kubeconfig` holds credentials",
+            "`kubeconfig` contains credentials",
             "`../sim.kubeconfig` is not a relative path",
         ]);
     }

@@ -133,7 +133,10 @@ fn how_fast_the_servers_answered_without_a_prometheus() {
     let of_pods = |item: &&serde_json::Value| {
         item["labels"]["Verb"] == "POST" && item["labels"]["Resource"] == "pods"
     };
-    let created = items.iter().find(of_pods).expect("creations of pods");
+    let created = items
+        .iter()
+        .find(of_pods)
+        .expect("no data item for POST pods");
     assert_eq!(created["labels"]["Count"], "5", "{created}");
     assert_eq!(created["labels"]["Scope"], "resource", "{created}");
     assert!(created["data"]["Perc99"].as_f64() > Some(0.0), "{created}");
@@ -143,10 +146,14 @@ fn how_fast_the_servers_answered_without_a_prometheus() {
                  threshold: 1ns}]\"";
     let ran = run(limit, 3);
     assert!(
-        ran.stdout.contains("perc99 of POST pods (resource) is"),
+        ran.stdout
+            .contains("p99 latency of POST pods (resource) is"),
         "{ran:?}"
     );
-    assert!(ran.stdout.contains("above its threshold of 1ns"), "{ran:?}");
+    assert!(
+        ran.stdout.contains("exceeds the threshold of 1ns"),
+        "{ran:?}"
+    );
 }
 
 /// The warning appears only after ten seconds, because nodes may still be starting.
@@ -165,7 +172,7 @@ fn pods_that_find_no_node_are_explained() {
     );
     let words = "run job.yml --sim nodes=2,pods=0 --output json=r.json";
     let ran = kperf.run(&words.split(' ').collect::<Vec<_>>());
-    let why = "3 pods find no node: 0/2 nodes are available: 2 node(s)";
+    let why = "3 pods are unschedulable: 0/2 nodes are available: 2 node(s)";
     assert_eq!(ran.stderr.matches(why).count(), 1, "{ran:?}");
     let report = kperf.json("r.json");
     let found = finding(&report, "benchmark/no-node");

@@ -69,7 +69,11 @@ fn a_third_partys_benchmark() {
             "propagation max <= 1ns",
         ])
         .expect(3);
-    assert!(missed.stdout.contains("MISSED"), "{}", missed.stdout);
+    assert!(
+        missed.stdout.contains("threshold      FAIL"),
+        "{}",
+        missed.stdout
+    );
 }
 
 /// The plugin's path is relative to the `--files` directory, like every file that an untrusted plugin reads.
@@ -103,9 +107,9 @@ fn what_a_hostile_benchmark_may_not_do() {
     let sim = kperf.sim(&[]);
     for (misbehave, code, says) in [
         ("trap", 5, "the moon is not full"),
-        ("loop", 5, "ended after 3 s"),
-        ("clock", 5, "ended after 3 s"),
-        ("grow", 5, "its limit is 32 MiB"),
+        ("loop", 5, "timed out after 3 s"),
+        ("clock", 5, "timed out after 3 s"),
+        ("grow", 5, "the limit is 32 MiB"),
         ("secrets", 5, "--grant 'list:secrets'"),
         ("own-secrets", 5, "--grant 'list:secrets'"),
         (
@@ -124,7 +128,7 @@ fn what_a_hostile_benchmark_may_not_do() {
         (
             "load-abroad",
             5,
-            "0 sent: the load asks for GET /api/v1/secrets",
+            "0 sent: load request denied: GET /api/v1/secrets",
         ),
         ("fail", 5, "the moon is not full [moon]"),
         ("verdict", 3, "the moon is not full"),

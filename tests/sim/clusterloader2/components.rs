@@ -119,7 +119,7 @@ fn test_metrics_asks_kubelets_and_schedulers() {
         "--output",
         "json=r.json",
     ];
-    let login = "TestMetrics goes without CPUProfile";
+    let login = "TestMetrics skips CPUProfile";
     let planned = kperf.run(&[&run[..], &["--dry-run"]].concat()).expect(0);
     assert!(!planned.stdout.contains(login), "{}", planned.stdout);
 
@@ -128,7 +128,7 @@ fn test_metrics_asks_kubelets_and_schedulers() {
         .expect(0);
     let ran = kperf.run(&run).expect(3);
     assert!(ran.stderr.contains(login), "{}", ran.stderr);
-    let missed = "kube-system/etcd uses 0.25 cores, 0.2 at most were to be";
+    let missed = "kube-system/etcd uses 0.25 cores, which exceeds the threshold of 0.2";
     assert!(ran.stdout.contains(missed), "{}", ran.stdout);
     let used = json!([{"Name": "kube-system/etcd", "CPU": 0.25, "Mem": 7}]);
     assert_eq!(document(&kperf, "ResourceUsageSummary")["99"], used);
@@ -151,7 +151,7 @@ fn pairs_of_workers_on_different_nodes_are_asked_for_traffic() {
         let path = format!(
             "/apis/clusterloader.io/v1alpha1/namespaces/netperf/networktestrequests/network-test-{at}"
         );
-        let request = running.until("a request", || {
+        let request = running.until("a NetworkTestRequest", || {
             let answer = client.get(&path).unwrap().success();
             answer
                 .map(|answer| answer.json())
@@ -211,7 +211,7 @@ fn stale_namespaces_are_named_if_there_are_some() {
         "--kubeconfig",
         sim.kubeconfig(),
     ];
-    let said = "deleteStaleNamespaces is not done";
+    let said = "deleteStaleNamespaces is ignored";
     assert!(!kperf.run(&run).expect(0).stderr.contains(said));
     assert!(kperf.run(&run).expect(0).stderr.contains(said));
 }

@@ -89,7 +89,7 @@ fn missing_or_outdated_pods_fail_the_test() {
     for images in [&["new"][..], &["new", "old"]] {
         let ran = run("Trainer", images, "3s").expect(3);
         assert!(
-            ran.stdout.contains("1 of 1 Trainers lacked pods"),
+            ran.stdout.contains("1 of 1 Trainers were missing pods"),
             "{}",
             ran.stdout
         );

@@ -173,7 +173,7 @@ fn retries_namespaces_lists_patches_and_deletes() {
             .write("patch.yml", "metadata: {annotations: {a: b}}");
         case.write_jobs(&[patch.clone(), delete.clone()]);
         let ran = case.kperf.run(&RUN).expect(0);
-        assert!(!ran.stdout.contains("is there already"), "{}", ran.stdout);
+        assert!(!ran.stdout.contains("already exists"), "{}", ran.stdout);
         assert_eq!(
             (case.pods(), case.retries(class)),
             (0, Some(1.0)),

@@ -48,7 +48,7 @@ fn target_is_named_before_the_first_request_and_without_secrets() {
     command.env("KPERF_TOKEN", "hunter2");
     let mut waiting = Program::start(command);
     waiting.until_says(&format!(
-        "target: context none, server {server}, user of the bearer token"
+        "target: context none, server {server}, user from the bearer token"
     ));
     assert!(!waiting.said().contains("hunter2"));
 

@@ -100,8 +100,8 @@ fn plugins_for_drafts_of_the_interface_are_refused() {
             .run(&["plugin", "inspect", "draft.wasm"])
             .expect(5)
             .says(&[
-                "built before the plugin interface 0.1.0 was released",
-                "build it again",
+                "pre-release draft of plugin interface 0.1.0",
+                "rebuild the plugin",
             ]);
     }
 }

@@ -32,10 +32,10 @@ fn leave(client: &Client, list: &Path) -> Vec<String> {
 
 #[track_caller]
 fn assert_gone(client: &Client, paths: &[String]) {
-    eventually("all objects are gone", || {
+    eventually("all objects are deleted", || {
         let is_there = |path: &&String| client.get(path).unwrap().status != 404;
         match paths.iter().find(is_there) {
-            Some(path) => Err(format!("{path} is there")),
+            Some(path) => Err(format!("{path} still exists")),
             None => Ok(()),
         }
     });
@@ -53,7 +53,7 @@ fn runner_groups() {
         let client = Client::from_kubeconfig(&server.kubeconfig).unwrap();
         let left = leave(&client, &list);
         // Wait for the simulator's Job controller to count the pods.
-        let status = eventually("the Job is over", || {
+        let status = eventually("the Job has finished", || {
             let status = user.reads("rg status");
             let is_over = status[0]["state"] == "finished";
             is_over.then(|| status.clone()).ok_or(status.to_string())

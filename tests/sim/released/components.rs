@@ -47,7 +47,8 @@ fn imports_still_fit() {
             .lines()
             .filter(|line| line.starts_with("FAILED"))
             .collect();
-        let has_trapped = matches!(&failed[..], [line] if line.contains("it gave up"));
+        let has_trapped =
+            matches!(&failed[..], [line] if line.contains("the plugin panicked or aborted"));
         assert!(has_trapped, "{component}: {tested}");
     }
 }

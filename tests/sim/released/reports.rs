@@ -57,7 +57,9 @@ fn reports_are_merged_and_compared() {
         again["run_id"] = "again".into();
         kperf.write("again.json", &again.to_string());
         let compared = kperf.run(&["compare", name, "again.json"]).expect(3);
-        let says = compared.stdout.contains("no answer: ");
+        let says = ["inconclusive: too few runs", "inconclusive: only "]
+            .iter()
+            .any(|summary| compared.stdout.contains(summary));
         assert!(says, "{}", compared.stdout);
     }
 }

@@ -2,7 +2,7 @@
 //! adds its sources here.
 #![allow(
     dead_code,
-    reason = "what a benchmark calls is only there in a component"
+    reason = "the host functions that a benchmark calls exist only in a component"
 )]
 
 // `rustfmt::skip` prevents `cargo fmt` from changing the released sources.

@@ -90,24 +90,24 @@ fn a_runner_that_never_comes_is_not_waited_for() {
     ];
     rg(&run)
         .expect(0)
-        .says(&["Kubernetes 1.28; before 1.29 a runner that fails is started again"]);
+        .says(&["Kubernetes 1.28; before 1.29, a failed runner is restarted"]);
     // No report exists when the timeout expires: the command reports this instead of hanging.
     rg(&["result", "pending", "--timeout=1s"]).expect(1).says(&[
-        "what there is by now is merged",
-        "no runner of group pending has a report",
+        "merging the reports received so far",
+        "no runner of group pending delivered a report",
     ]);
     let from = mounted(&kperf, &client, "pending");
     let mut only = runner(&kperf, &server, &from, "pending", 1);
     let _ = only.end().expect(0);
-    let result = rg(&["result", "--timeout=0", "--output", "json=whole.json"]).expect(1);
+    let result = rg(&["result", "--timeout=0", "--output", "json=merged.json"]).expect(1);
     result.says(&[
-        "runner pending-0 is missing: was never ready",
-        "1 of 2 runners of group pending are missing",
+        "runner pending-0 is missing: never became ready",
+        "the result of runner group pending is missing 1 of 2 runners",
     ]);
-    assert_eq!(kperf.json("whole.json")["overall"]["sent"], 40);
+    assert_eq!(kperf.json("merged.json")["overall"]["sent"], 40);
     rg(&["result", "--raw-data"])
         .expect(1)
-        .says(&["was run without --raw-data"]);
+        .says(&["ran without --raw-data"]);
 }
 
 #[test]
@@ -123,10 +123,10 @@ fn runners_meet_and_report_through_the_api() {
     let rg = |words: &[&str]| rg(&kperf, &server, words);
     rg(&["run", "--runner-image=x", "--runnergroup=mixed.yaml"])
         .expect(0)
-        .says(&["runner group carried is made"]);
+        .says(&["created runner group carried"]);
     rg(&["run", "--runner-image=x", "--runnergroup=mixed.yaml"])
         .expect(2)
-        .says(&["there is a runner group carried"]);
+        .says(&["runner group carried already exists"]);
     rg(&["result", "carried", "--wait=false"])
         .expect(1)
         .says(&["runner carried-0 is missing: has no report yet"]);
@@ -138,13 +138,13 @@ fn runners_meet_and_report_through_the_api() {
     for runner in &mut running {
         runner.end().expect(0).says(&["3 of 3 runners start in"]);
     }
-    let result = rg(&["result", "--output", "json=whole.json"]).expect(0);
+    let result = rg(&["result", "--output", "json=merged.json"]).expect(0);
     assert!(
-        result.stdout.contains("3 runner(s), start skew"),
+        result.stdout.contains("3 runners, start skew"),
         "{}",
         result.stdout
     );
-    let whole = kperf.json("whole.json");
+    let whole = kperf.json("merged.json");
     assert_eq!(whole["overall"]["sent"], 240);
     assert_eq!(whole["overall"]["failed"], 0, "{whole:#}");
     starts(&whole, 3);
@@ -174,7 +174,7 @@ fn runners_meet_and_report_through_the_api() {
     assert_ne!(damaged.end().code, Some(0));
     rg(&["result"]).expect(1).says(&[
         "runner carried-1-abcde on here is missing: ",
-        "did not arrive as it was sent",
+        "is corrupt: ",
     ]);
 
     rg(&["delete"]).expect(0);

@@ -34,21 +34,21 @@ fn three_processes_are_one_report() {
             "--runnergroup",
             &format!("file://{}", group.display()),
             "--output",
-            "json=whole.json",
+            "json=merged.json",
             "--output",
             "kperf-json={group}-kperf.json",
         ])
         .expect(0);
     ran.says(&["lists: 3 of 3 runners ready"]);
     assert!(
-        ran.stdout.contains("3 runner(s), start skew"),
+        ran.stdout.contains("3 runners, start skew"),
         "{}",
         ran.stdout
     );
     for runner in ["lists-0", "lists-1", "lists-2"] {
         assert!(ran.stdout.contains(runner), "{}", ran.stdout);
     }
-    let whole = kperf.json("whole.json");
+    let whole = kperf.json("merged.json");
     assert_eq!(whole["overall"]["sent"], 300);
     assert_eq!(whole["overall"]["succeeded"], 300);
     assert_eq!(whole["phases"][0]["overall"]["sent"], 300);
@@ -158,7 +158,7 @@ fn two_groups_run_at_the_same_time() {
     }
     with("json=one.json")
         .expect(2)
-        .says(&["put {group} into the destination"]);
+        .says(&["same destination; add {group} to it"]);
 }
 
 /// The directory through which local runners coordinate.
@@ -170,7 +170,7 @@ fn meeting(runner: &Runner) -> PathBuf {
 #[test]
 fn a_runner_that_dies_is_named() {
     let kperf = kperf!();
-    let name = format!("mortal-{}", std::process::id());
+    let name = format!("killed-{}", std::process::id());
     mixed(&kperf, |text| {
         text.replace("name: mixed", &format!("name: {name}"))
             .replace("rate: 40", "rate: 20")
@@ -185,10 +185,10 @@ fn a_runner_that_dies_is_named() {
         "--runnergroup",
         "mixed.yaml",
         "--output",
-        "json=whole.json",
+        "json=merged.json",
     ]);
     // 160 requests take eight seconds from the agreed start time.
-    let mortal = group.until("all are at work", || {
+    let mortal = group.until("all runners have started the load", || {
         let mortal = runners(&format!("{name}-1")).pop().ok_or("no runner")?;
         let start = fs::read_to_string(meeting(&mortal).join("start.json"))
             .map_err(|why| why.to_string())?;
@@ -201,17 +201,17 @@ fn a_runner_that_dies_is_named() {
     let ran = group.end().expect(1);
     ran.says(&[
         &format!("runner {name}-1"),
-        "is missing: ended without a report: signal: 9",
-        &format!("1 of 3 runners of group {name} are missing"),
+        "is missing: exited without a report: signal: 9",
+        &format!("the result of runner group {name} is missing 1 of 3 runners"),
     ]);
-    let whole = kperf.json("whole.json");
+    let whole = kperf.json("merged.json");
     assert_eq!(whole["overall"]["sent"], 320);
-    assert_ne!(whole["verdict"], "certified", "somebody is missing");
+    assert_ne!(whole["verdict"], "certified", "a runner is missing");
     let findings = whole["findings"].to_string();
     assert!(findings.contains(&format!("{name}-1")), "{findings}");
     // The profile's threshold applies to the merged report.
     assert_eq!(whole["thresholds"][0]["expression"], "response p99 <= 5s");
-    assert!(runners(&name).is_empty(), "nothing is left running");
+    assert!(runners(&name).is_empty(), "a runner is still running");
 }
 
 /// Local runners exit with their parent process, even if it is killed.
@@ -231,19 +231,19 @@ fn nothing_outlives_the_process() {
         "--sim",
         "--runnergroup=mixed.yaml",
     ]);
-    let store = parent.until("three runners with a start", || {
+    let store = parent.until("three runners have agreed on a start time", || {
         let all = runners(&name);
         let store = all.first().map(meeting).ok_or("no runner")?;
         let is_so = all.len() == 3 && store.join("start.json").exists();
         is_so.then_some(store).ok_or(format!("{all:?}"))
     });
     parent.kill();
-    eventually("no runners", || {
+    eventually("all runners have exited", || {
         let left = runners(&name);
         left.is_empty().then_some(()).ok_or(format!("{left:?}"))
     });
     let folder = store.parent().unwrap();
-    eventually("no folder", || {
+    eventually("the store directory is removed", || {
         let is_gone = !folder.exists();
         is_gone.then_some(()).ok_or(folder.display().to_string())
     });
@@ -298,7 +298,7 @@ fn what_is_wrong_is_said_before_anything_runs() {
     kperf
         .run(&["rg", "run", "--runnergroup=x", "--server-metrics=ends"])
         .expect(2)
-        .says(&["add --wait to --server-metrics"]);
+        .says(&["--server-metrics requires --wait or --local"]);
     kperf
         .run(&[
             "rg",

@@ -21,7 +21,7 @@ fn a_newcomer_needs_no_cluster() {
             .contains("10 virtual nodes")
     );
     ran.says(&[
-        "granted beyond its own namespaces",
+        "grants outside the run's namespaces",
         "create:nodes",
         "deleted node pool node10job1pod100",
     ]);

@@ -21,7 +21,7 @@ fn at_work(kperf: &Kperf, sim: &SimServer) -> Program {
         "--result",
         "result.json",
     ]);
-    scenario.until_says("Jobs completed beside the load");
+    scenario.until_says("background Jobs completed");
     scenario
 }
 

@@ -53,7 +53,7 @@ fn flags_come_from_the_scenario() {
         (&["stale_list", "--sim"], "not a benchmark"),
         (
             &["--runner-image", "x", "list_configmaps", "--sim"],
-            "the simulator runs no pods",
+            "the simulator does not run pods",
         ),
         (
             &[
@@ -62,7 +62,7 @@ fn flags_come_from_the_scenario() {
                 "list_configmaps",
                 "--sim",
             ],
-            "give --runner-image too",
+            "--runner-flowcontrol requires --runner-image",
         ),
         (
             &["--runner-flowcontrol", "exempt", "list_configmaps", "--sim"],
@@ -72,7 +72,7 @@ fn flags_come_from_the_scenario() {
             &["node10_job1_pod100", "--sim", "--output", "json"],
             "--result",
         ),
-        (&[], "which scenario"),
+        (&[], "missing scenario name"),
     ] {
         let arguments: Vec<&str> = ["bench"].iter().chain(flags).copied().collect();
         kperf.run(&arguments).expect(2).says(&[says]);
@@ -109,7 +109,7 @@ fn kperfs_own_command_lines_are_understood() {
             "--dry-run",
         ])
         .expect(0);
-    ran.says(&["--total means nothing", "--cpu means nothing"]);
+    ran.says(&["--total has no effect", "--cpu has no effect"]);
     kperf
         .run(&[
             "bench",
@@ -126,7 +126,7 @@ fn kperfs_own_command_lines_are_understood() {
     let help = kperf.run(&["bench", "read_update", "--help"]).expect(0);
     assert!(!help.stdout.contains("--max-pods"), "{}", help.stdout);
     assert!(
-        !help.stdout.contains("Flags that every scenario has"),
+        !help.stdout.contains("Flags common to all scenarios"),
         "{}",
         help.stdout
     );
@@ -167,8 +167,8 @@ fn a_third_partys_scenario() {
     std::fs::write(&copy, bundled.bytes).unwrap();
     let here = ["bench", "./scenario.wasm", "--sim", "--total", "20"];
     kperf.run(&here).expect(0).says(&[
-        "everything was allowed",
-        "on another server it needs",
+        "all requests were allowed",
+        "on another server the plugin needs",
         "--grant 'create:nodes'",
     ]);
     let kubeconfig = sim.kubeconfig();
@@ -181,7 +181,7 @@ fn a_third_partys_scenario() {
     ];
     kperf.run(&strange).expect(5).says(&[
         "add --grant 'create:nodes'",
-        "in all it needs",
+        "needs these grants in total",
         "--grant 'list:pods'",
     ]);
     let granted = [
@@ -216,8 +216,8 @@ fn a_third_partys_scenario() {
         ],
     ]
     .concat();
-    kperf
-        .run(&locally)
-        .expect(5)
-        .says(&["the run may not list events", "--grant 'list:events'"]);
+    kperf.run(&locally).expect(5).says(&[
+        "the run is not allowed to list events",
+        "--grant 'list:events'",
+    ]);
 }

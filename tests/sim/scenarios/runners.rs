@@ -37,7 +37,10 @@ fn runners_of_this_machine_are_one_load() {
         .iter()
         .map(|one| one["response_time"]["count"].as_u64().unwrap())
         .sum();
-    assert_eq!(counted, 120, "times of all runners are in the histograms");
+    assert_eq!(
+        counted, 120,
+        "the histograms must include the latencies of all runners"
+    );
     assert!(three.metric("jobs_completed") >= 1.0);
 }
 
@@ -57,5 +60,5 @@ fn runners_of_this_machine_are_few() {
             "65",
         ])
         .expect(5)
-        .says(&["65 runners at once as processes of this machine are wanted, at most 64"]);
+        .says(&["65 concurrent local runner processes exceed the limit of 64"]);
 }

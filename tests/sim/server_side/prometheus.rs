@@ -66,7 +66,8 @@ fn answer(stream: TcpStream, refusal: Option<&str>) {
         ("200 OK", answer.to_string())
     };
     let error = |status, kind| {
-        let answer = serde_json::json!({"status": "error", "errorType": kind, "error": "as told"});
+        let answer =
+            serde_json::json!({"status": "error", "errorType": kind, "error": "mock error"});
         (status, answer.to_string())
     };
     let (status, body) = match query.unwrap() {
@@ -140,7 +141,7 @@ fn where_only_get_may_pass_queries_are_in_the_url() {
 #[test]
 fn infinity_is_a_value() {
     let (kperf, url) = (kperf!(), prometheus());
-    for (limit, code, word) in [("<= 1", 3, "MISSED"), (">= 1", 0, "kept")] {
+    for (limit, code, word) in [("<= 1", 3, "FAIL  "), (">= 1", 0, "PASS  ")] {
         let query = format!("  - {{name: a, expr: infinite, thresholds: ['{limit}']}}\n");
         let ran = audit(&kperf, &url, &query).expect(code);
         assert!(
@@ -169,7 +170,7 @@ fn failures_count_more_than_the_limits_that_they_miss() {
     }
     let queries = "  - {name: fine, expr: up}\n  - {name: b, expr: wrong, thresholds: ['<= 1']}\n";
     let ran = audit(&kperf, &url, queries).expect(2);
-    ran.says(&["query b: bad_data: as told"]);
+    ran.says(&["query b: bad_data: mock error"]);
 }
 
 #[test]
@@ -190,7 +191,9 @@ fn times_beyond_all_time_are_refused_by_name() {
         ("--start", "1969-12-31T23:00:00Z"),
     ] {
         let ran = window(&fine, &[flag, value]).expect(2);
-        ran.says(&[&format!("{flag}: the window would begin before 1970")]);
+        ran.says(&[&format!(
+            "{flag}: the time window must not start before 1970"
+        )]);
     }
     window(&fine, &["--start", "1970-01-01T00:00:00Z"]).expect(0);
     let far = file("far.yaml", "scrapeInterval: 9000000s");
@@ -239,7 +242,7 @@ fn an_input_of_perfscale_audit_has_its_results_and_its_keys_are_named() {
             "prometheusBearerToken",
             "prometheusVerifyTLS",
         ] {
-            let line = format!("{key}: is ignored; ");
+            let line = format!("{key}: ignored; ");
             assert!(output.contains(&line), "{line}:\n{output}");
         }
         assert!(!output.contains("s3cret"), "{output}");

@@ -27,7 +27,13 @@ fn the_servers_numbers_stand_beside_the_clients() {
         ])
         .expect(0);
     // The median is in the first bucket of the server's histogram, so only its upper bound is known.
-    for part in ["server's side", "LIST nodes", "interpolated", "≤ 5.00ms"] {
+    for part in [
+        "API server",
+        "CPU time",
+        "LIST nodes",
+        "interpolated",
+        "≤ 5.00ms",
+    ] {
         assert!(ran.stdout.contains(part), "{part}:\n{}", ran.stdout);
     }
     let report = kperf.json("r.json");
@@ -82,7 +88,7 @@ fn intervals_and_silence_as_asked() {
     };
     let (ran, report) = run(&["--server-metrics-interval", "200ms"]);
     validate(&report);
-    ran.says(&["server 127.0.0.1:", "/s answered"]);
+    ran.says(&["server 127.0.0.1:", "/s served"]);
     // An idle machine produces ten intervals.
     let rates = metrics(&report, "server_interval_rate");
     assert!(rates.len() >= 3, "{rates:?}");
@@ -92,7 +98,11 @@ fn intervals_and_silence_as_asked() {
     assert_eq!(metric(&report, "server_requests", &NODES), answered);
 
     let (ran, report) = run(&["--server-metrics=off"]);
-    assert!(!ran.stdout.contains("server's side"), "{}", ran.stdout);
+    let has_server_table = ran
+        .stdout
+        .lines()
+        .any(|line| line.trim_start().starts_with("API server"));
+    assert!(!has_server_table, "{}", ran.stdout);
     assert_eq!(metric(&report, "server_cores", &[]), None);
 
     // Thresholds can use any metric, including server metrics.

@@ -40,7 +40,7 @@ fn main() -> anyhow::Result<()> {
     let folder = repository().join("tests/data/released").join(version);
     ensure!(
         !folder.exists(),
-        "{} is there: nothing of a release is written twice",
+        "{} already exists; a release snapshot must not be overwritten",
         folder.display()
     );
     let reports = folder.join("reports");

@@ -16,7 +16,8 @@ pub fn promises<'a>(kperf: &Kperf, names: impl IntoIterator<Item = &'a str>) -> 
     for name in names {
         let words = ["plugin", "inspect", name, "--output", "json"];
         let inspected = kperf.run(&words).expect(0).stdout;
-        let inspected: Value = serde_json::from_str(&inspected).expect("JSON");
+        let inspected: Value =
+            serde_json::from_str(&inspected).expect("`plugin inspect` should print valid JSON");
         let world = inspected["world"].as_str().unwrap_or_default();
         promises.add(name, [format!("world {world}")]);
         let schema = &inspected["config_schema"];

@@ -30,7 +30,7 @@ pub fn cache() -> io::Result<PathBuf> {
     let cache = match env::var_os("XDG_CACHE_HOME").filter(|value| !value.is_empty()) {
         Some(cache) => PathBuf::from(cache),
         None => env::home_dir()
-            .ok_or_else(|| io::Error::other("neither XDG_CACHE_HOME nor a home folder"))?
+            .ok_or_else(|| io::Error::other("cannot locate the cache: XDG_CACHE_HOME is not set and there is no home directory"))?
             .join(".cache"),
     };
     Ok(cache.join("kperf-host"))

@@ -76,7 +76,7 @@ pub fn build(project: &Path, name: &str) -> PathBuf {
     let component = folder.join(format!("{name}.wasm"));
     assert!(
         component.is_file(),
-        "cargo built no {}",
+        "cargo did not produce {}",
         component.display()
     );
     component

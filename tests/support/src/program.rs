@@ -37,7 +37,9 @@ fn wait<T>(
         };
         if has_ended || Instant::now() >= end {
             let account = program.map_or_else(String::new, |program| program.account());
-            fail(&format!("never: {what}: {why}\n{account}"));
+            fail(&format!(
+                "condition was never met: {what}: {why}\n{account}"
+            ));
         }
         thread::sleep(PAUSE);
     }
@@ -76,7 +78,7 @@ impl Program {
                 child,
                 status: None,
             },
-            Err(why) => fail(&format!("{words}: {why}")),
+            Err(why) => fail(&format!("cannot start `{words}`: {why}")),
         }
     }
 
@@ -146,7 +148,10 @@ impl Program {
                 self.kill();
                 self.stdout.finish();
                 self.stderr.finish();
-                fail(&format!("no end within {LONGEST:?}\n{}", self.account()));
+                fail(&format!(
+                    "the process did not exit within {LONGEST:?}\n{}",
+                    self.account()
+                ));
             }
             // Poll more often here: tests run many processes, and most exit quickly.
             thread::sleep(PAUSE / 4);
@@ -161,8 +166,8 @@ impl Program {
     /// Describes the command line, its status and its output, for failure messages.
     fn account(&self) -> String {
         let end = match self.status {
-            Some(status) => format!("ended: {status}"),
-            None => "runs".to_owned(),
+            Some(status) => format!("exited: {status}"),
+            None => "is still running".to_owned(),
         };
         format!(
             "`{}` {end}\n--- stdout\n{}\n--- stderr\n{}\n---",
@@ -190,7 +195,10 @@ pub fn signal(process: u32, signal: &str) {
 }
 
 #[track_caller]
-#[expect(clippy::panic, reason = "a failure here is a failed test")]
+#[expect(
+    clippy::panic,
+    reason = "test support: any error here is a test failure"
+)]
 pub(crate) fn fail(why: &str) -> ! {
     panic!("{why}")
 }
@@ -251,7 +259,7 @@ impl Ran {
         assert_eq!(
             self.code,
             Some(code),
-            "exit code\n--- stdout\n{}\n--- stderr\n{}\n---",
+            "unexpected exit code\n--- stdout\n{}\n--- stderr\n{}\n---",
             self.stdout,
             self.stderr
         );
@@ -264,7 +272,7 @@ impl Ran {
         for part in parts {
             assert!(
                 self.stderr.contains(part),
-                "stderr lacks `{part}`:\n{}",
+                "stderr does not contain `{part}`:\n{}",
                 self.stderr
             );
         }
@@ -277,7 +285,7 @@ impl Ran {
         let id = line.and_then(|line| line.split([' ', ':']).nth(1));
         match id {
             Some(id) => id.to_owned(),
-            None => fail(&format!("no run in\n{}", self.stderr)),
+            None => fail(&format!("no run ID in stderr:\n{}", self.stderr)),
         }
     }
 }

@@ -95,5 +95,5 @@ fn ask(
             let status = head.split(' ').nth(1)?.parse().ok()?;
             Some((status, body.to_owned()))
         })
-        .ok_or_else(|| io::Error::other(format!("no whole answer: {answer}")))
+        .ok_or_else(|| io::Error::other(format!("incomplete HTTP response: {answer}")))
 }

@@ -21,7 +21,7 @@ pub fn skip(needs: &str) -> bool {
     }
     assert!(
         value.is_empty(),
-        "{SWITCH}={}: the only value is `all`",
+        "invalid {SWITCH}={}: the only valid value is `all`",
         value.display()
     );
     // Bypass eprintln!, because libtest discards the captured output of passing tests.
@@ -39,7 +39,7 @@ pub fn skip_without(programs: &[&str]) -> bool {
         let path = env::var_os("PATH").unwrap_or_default();
         assert!(
             env::split_paths(&path).any(|folder| folder.join(program).is_file()),
-            "`{program}` is not installed, and {SWITCH}=all needs it"
+            "`{program}` is not installed, but {SWITCH}=all requires it"
         );
     }
     false
@@ -67,7 +67,7 @@ mod tests {
     fn a_skipped_test_is_named() {
         assert_eq!(
             skipped(&test(), "kubectl"),
-            "skipped: a_skipped_test_is_named: needs kubectl; KPERF_TESTS=all runs it"
+            "skipped: skip_message_names_the_test: needs kubectl; KPERF_TESTS=all runs it"
         );
     }
 }

@@ -88,7 +88,7 @@ pub struct MissingGrants {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the load asks for {request}: {why}")]
+#[error("load request denied: {request}: {why}")]
 pub struct Refused {
     request: String,
     why: String,
@@ -132,7 +132,7 @@ impl Gate {
     /// Checks that the grants allow a load to impersonate other users.
     pub fn check_impersonation(&self) -> Result<(), Refused> {
         self.decide(&IMPERSONATE).map_err(|denied| Refused {
-            request: "requests in the names of other users".to_owned(),
+            request: "impersonation of other users".to_owned(),
             why: denied.to_string(),
         })
     }
@@ -159,7 +159,7 @@ impl Gate {
             Asked::Other if path == "/metrics" && self.trusts_bundled => Ok(()),
             Asked::Other => {
                 let message = format!(
-                    "the run may not read {path:?}; no grant can allow a path of this kind"
+                    "the run is not allowed to read {path:?}; no grant can allow this path"
                 );
                 Err(ApiFailure::own(Code::Denied, message))
             }
@@ -176,7 +176,7 @@ impl Gate {
             Asked::Fact => return Ok(()),
             Asked::Other => {
                 let Some(noted) = &self.noted else {
-                    let why = "no grant can allow a path or method of this kind";
+                    let why = "no grant can allow this path or method";
                     return Err(refused(why.to_owned()));
                 };
                 let mut noted = noted.lock();
@@ -232,22 +232,22 @@ impl Gate {
         }
         let untouched = |found: Option<&str>| match found {
             Some(found) => Err(format!(
-                "there is {found} in its body; a load may not change metadata by which objects are deleted or pods let in"
+                "the body contains {found}; a load is not allowed to change metadata that controls deletion or pod admission"
             )),
             None => Ok(()),
         };
         match request.verb {
             Verb::Create if policy.own.is_some() && !is_review(request) => refused(
-                "a load may create only in namespaces that the run created, as what it creates is not labelled and \
-                 would be left elsewhere; create a namespace first, or create the objects with `create` or a bulk",
+                "a load may create objects only in namespaces that the run created, because its objects are not labelled for \
+                 cleanup; create a namespace first, or create the objects with `create` or a bulk operation",
             ),
             Verb::Update | Verb::Patch if policy.own.is_some() => refused(
-                "a load may change objects only in namespaces that the run created; change others with `update`, \
-                 `patch` or a bulk",
+                "a load may modify objects only in namespaces that the run created; modify other objects with `update`, \
+                 `patch` or a bulk operation",
             ),
-            Verb::Delete if policy.own.is_some() && is_namespaces(request) => {
-                refused("a load may not delete namespaces; delete them with `delete-namespace`")
-            }
+            Verb::Delete if policy.own.is_some() && is_namespaces(request) => refused(
+                "a load is not allowed to delete namespaces; delete them with `delete-namespace`",
+            ),
             Verb::Update | Verb::Patch => untouched(guarded::found_in(sent.body)),
             Verb::Create => untouched(guarded::found_in_new(sent.content_type, sent.body)),
             _ => Ok(()),

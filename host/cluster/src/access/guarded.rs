@@ -16,7 +16,7 @@ const WORDS: [&str; 4] = [
 /// there is none. Does not detect that a namespace loses its labels.
 pub(crate) fn found_in(change: &[u8]) -> Option<&'static str> {
     let Ok(text) = std::str::from_utf8(change) else {
-        return Some("bytes that are no text");
+        return Some("invalid UTF-8");
     };
     if let Some(word) = WORDS.into_iter().find(|word| text.contains(word)) {
         return Some(word);
@@ -26,7 +26,7 @@ pub(crate) fn found_in(change: &[u8]) -> Option<&'static str> {
         return Some("escaped letters");
     }
     match serde_json::from_str(text) {
-        Err(_) => Some("a text that is not JSON"),
+        Err(_) => Some("invalid JSON"),
         Ok(Value::Array(steps)) if steps.iter().any(copies_to_metadata) => {
             Some("a copy into `metadata`")
         }

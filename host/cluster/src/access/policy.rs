@@ -60,14 +60,13 @@ pub struct Denied {
 
 impl fmt::Display for Denied {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the run may not {}; ", self.request)?;
+        write!(f, "the run is not allowed to {}; ", self.request)?;
         match &self.missing {
-            Some(grant) if self.is_of_run => write!(
-                f,
-                "to allow it there and in every other namespace, add --grant '{grant}'"
-            ),
+            Some(grant) if self.is_of_run => {
+                write!(f, "to allow it in all namespaces, add --grant '{grant}'")
+            }
             Some(grant) => write!(f, "to allow it, add --grant '{grant}'"),
-            None => write!(f, "{}, so no grant allows it", self.never),
+            None => write!(f, "{}, so no grant can allow it", self.never),
         }
     }
 }
@@ -136,10 +135,10 @@ pub fn decide(policy: &Policy, request: &Request<'_>) -> Result<(), Denied> {
     request.namespace = request.namespace.filter(|namespace| !namespace.is_empty());
     request.name = request.name.filter(|name| !name.is_empty());
     let never = if !is_well_formed(&request) {
-        "there is no such resource or namespace"
+        "the resource or namespace name is invalid"
     } else if place(&request).is_some_and(|place| policy.closed_namespace.as_deref() == Some(place))
     {
-        "the namespace is that of the runner group itself"
+        "the namespace is reserved for the runner group"
     } else {
         ""
     };

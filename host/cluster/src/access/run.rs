@@ -19,7 +19,7 @@ pub struct RunId(String);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{0:?} cannot be the id of a run: 1 to 63 letters, digits, '-', '_' and '.', with a letter or digit at both ends"
+    "invalid run ID {0:?}: use 1 to 63 letters, digits, '-', '_' and '.', starting and ending with a letter or digit"
 )]
 pub struct RunIdError(String);
 
@@ -92,7 +92,7 @@ pub fn check_no_run_owns(namespace: &Value) -> Result<(), ApiFailure> {
     Err(ApiFailure::own(
         Code::Denied,
         format!(
-            "namespace {} was created by run {run}, whose benchmark may do anything in it; delete it first: kperf-host \
+            "namespace {} was created by run {run}, whose benchmark has full access to it; delete it first: kperf-host \
              cleanup {}",
             metadata["name"].as_str().unwrap_or_default(),
             kperf_text::flag("--run", run)

@@ -33,7 +33,7 @@ impl DeleteOptions {
             return Ok(Self::default());
         }
         let written: Written = serde_json::from_str(text)
-            .map_err(|error| ApiFailure::invalid(format!("options of a deletion: {error}")))?;
+            .map_err(|error| ApiFailure::invalid(format!("invalid delete options: {error}")))?;
         Ok(Self {
             grace_period_seconds: written.grace_period_seconds,
             propagation: written.propagation_policy,

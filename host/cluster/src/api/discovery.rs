@@ -117,7 +117,7 @@ impl Discovery {
         let (group, version) = split(api_version)?;
         if kind.is_empty() {
             return Err(ApiFailure::invalid(
-                "the kind is empty; write it as manifests do, for example Pod",
+                "the kind is empty; specify it as in a manifest, for example Pod",
             ));
         }
         match one_version(transport, group, version).await {
@@ -170,19 +170,19 @@ impl Discovery {
         alike.sort_unstable();
         alike.dedup();
         let hint = if !other_versions.is_empty() {
-            format!("there is {kind} in {}", list(&other_versions))
+            format!("{kind} is served in {}", list(&other_versions))
         } else if let Some(spelling) = alike.iter().find(|known| known.eq_ignore_ascii_case(kind)) {
-            format!("it is spelt {spelling}")
+            format!("did you mean {spelling}?")
         } else if alike.is_empty() {
             format!(
-                "the server serves no {api_version}: it is too old for that, or lacks the CustomResourceDefinition"
+                "the server does not serve {api_version}; it may be too old, or the CustomResourceDefinition is not installed"
             )
         } else {
-            format!("{api_version} has {}", list(&alike))
+            format!("{api_version} serves {}", list(&alike))
         };
         ApiFailure::own(
             Code::NoSuchKind,
-            format!("no kind {kind:?} in {api_version:?}: {hint}"),
+            format!("unknown kind {kind:?} in {api_version:?}: {hint}"),
         )
     }
 }
@@ -216,7 +216,7 @@ fn split(api_version: &str) -> Result<(&str, &str), ApiFailure> {
         Ok((group, version))
     } else {
         Err(ApiFailure::invalid(format!(
-            "{api_version:?} is no API version; write v1 or apps/v1"
+            "invalid API version {api_version:?}: expected a value such as v1 or apps/v1"
         )))
     }
 }
@@ -280,7 +280,7 @@ async fn walk(
             Ok(resources) => all.extend(resources),
             // An aggregated API whose server is down responds with 503. Continue with the other APIs.
             Err(failure) if failure.status != 0 => {
-                tracing::warn!(%group, %version, %failure, "left out of discovery");
+                tracing::warn!(%group, %version, %failure, "skipping API group version in discovery");
             }
             Err(failure) => return Err(failure),
         }
@@ -314,7 +314,9 @@ fn of_resource_list(list: &Value, group: &str, version: &str) -> Vec<Resource> {
         }
     }
     for (entry, parent, sub) in subresources {
-        let known = resources.iter().position(|known| known.plural == parent);
+        let existing = resources
+            .iter()
+            .position(|candidate| candidate.plural == parent);
         let at = known.unwrap_or_else(|| {
             resources.push(resource(entry, parent));
             resources.len() - 1

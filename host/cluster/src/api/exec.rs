@@ -129,10 +129,10 @@ async fn read(mut socket: impl AsyncRead + Unpin, most: usize) -> io::Result<Opt
     }
 }
 
-fn output([_, output, errors, status]: Streams, pod: &str) -> Result<Bytes, ApiFailure> {
+fn into_stdout([_, stdout, stderr, status]: Streams, pod: &str) -> Result<Bytes, ApiFailure> {
     let status: Value = serde_json::from_slice(&status).unwrap_or_default();
     if status["status"] == "Success" {
-        return Ok(output.into());
+        return Ok(stdout.into());
     }
     let how = match status.pointer("/details/causes/0") {
         Some(cause) if cause["reason"] == "ExitCode" => {
@@ -143,7 +143,10 @@ fn output([_, output, errors, status]: Streams, pod: &str) -> Result<Bytes, ApiF
     };
     let (_, last) = errors.split_at(errors.len().saturating_sub(LAST_WORDS_BYTES));
     let last = String::from_utf8_lossy(last);
-    let message = format!("the command in pod {pod} ended with {how}: {}", last.trim());
+    let message = format!(
+        "the command in pod {pod} failed with {how}: {}",
+        last.trim()
+    );
     Err(ApiFailure::own(Code::Failed, message))
 }
 

@@ -125,7 +125,7 @@ impl ApiFailure {
             may_have_happened: true,
             ..Self::own(
                 Code::Timeout,
-                format!("{what}: no answer within {} s", deadline.as_secs_f64()),
+                format!("{what}: timed out after {} s", deadline.as_secs_f64()),
             )
         }
     }
@@ -190,7 +190,7 @@ impl ApiFailure {
             .unwrap_or(&cause.deepest)
             .to_owned();
         let hint = if cause.never_sent {
-            "; is the API server up and its address right?"
+            "; check that the API server is running and that its address is correct"
         } else {
             ""
         };

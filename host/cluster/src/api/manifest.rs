@@ -20,13 +20,13 @@ pub struct Manifest {
 impl Manifest {
     pub fn parse(text: &str) -> Result<Self, ApiFailure> {
         let value: Value = serde_json::from_str(text)
-            .map_err(|error| ApiFailure::invalid(format!("a manifest is not JSON: {error}")))?;
+            .map_err(|error| ApiFailure::invalid(format!("manifest is not valid JSON: {error}")))?;
         let field = |value: &Value, name: &str| -> Result<String, ApiFailure> {
             match value {
                 Value::Null => Ok(String::new()),
                 Value::String(text) => Ok(text.clone()),
                 _ => Err(ApiFailure::invalid(format!(
-                    "a manifest's {name} is not a text"
+                    "manifest field {name} must be a string"
                 ))),
             }
         };
@@ -39,7 +39,7 @@ impl Manifest {
         };
         let lacks = |what: &str| {
             Err(ApiFailure::invalid(format!(
-                "a manifest has no {what}{}",
+                "manifest has no {what}{}",
                 manifest.described()
             )))
         };
@@ -53,7 +53,7 @@ impl Manifest {
             return lacks("kind");
         }
         if manifest.name.is_empty() && manifest.value["metadata"]["generateName"].is_null() {
-            return lacks("metadata.name (nor metadata.generateName)");
+            return lacks("metadata.name or metadata.generateName");
         }
         Ok(manifest)
     }

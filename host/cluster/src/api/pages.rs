@@ -100,7 +100,7 @@ impl Cluster {
             ApiFailure::own(
                 Code::TooLarge,
                 format!(
-                    "there are more than {} {resource} or {} bytes of them; narrow it by namespace or selector, or track them",
+                    "the list exceeds the limit of {} {resource} or {} bytes; narrow it with a namespace or selector, or use a tracker",
                     bounds.objects, bounds.bytes
                 ),
             )

@@ -24,9 +24,9 @@ pub struct Parcel {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParcelError {
     /// The data is truncated or not in gzip format.
-    #[error("they cannot be unpacked: {0}")]
+    #[error("cannot decompress the data: {0}")]
     Gzip(String),
-    #[error("their digest is {found}, and it should be {expected}")]
+    #[error("digest mismatch: expected {expected}, found {found}")]
     Digest { found: String, expected: String },
 }
 

@@ -31,13 +31,13 @@ impl Place {
         }
         if !resource.namespaced {
             return Err(ApiFailure::invalid(format!(
-                "{} has no namespace, but {namespace:?} is given; remove metadata.namespace",
+                "{} is cluster-scoped, but namespace {namespace:?} was specified; remove metadata.namespace",
                 resource.kind
             )));
         }
         if !is_namespace(namespace) {
             return Err(ApiFailure::invalid(format!(
-                "{namespace:?} cannot be a namespace: at most 63 lower-case letters, digits and '-', with a letter or digit at both ends"
+                "invalid namespace {namespace:?}: use at most 63 lower-case letters, digits and '-', starting and ending with a letter or digit"
             )));
         }
         Ok(Self {
@@ -58,7 +58,7 @@ impl Place {
         let mut place = Self::collection(resource, namespace)?;
         if !is_object_name(name) {
             return Err(ApiFailure::invalid(format!(
-                "{name:?} cannot be the name of an object: names are not empty, not '.' or '..', and have no '/' and no '%'"
+                "invalid object name {name:?}: a name must not be empty, '.' or '..', or contain '/' or '%'"
             )));
         }
         place.path.push('/');
@@ -67,7 +67,7 @@ impl Place {
         if !subresource.is_empty() {
             if !is_word(subresource) {
                 return Err(ApiFailure::invalid(format!(
-                    "{subresource:?} is no subresource; there are status, scale and the like"
+                    "invalid subresource {subresource:?}: expected a name such as status or scale"
                 )));
             }
             for text in [&mut place.path, &mut place.series] {
@@ -81,7 +81,7 @@ impl Place {
 
 pub(super) fn needs_namespace(resource: &Resource) -> ApiFailure {
     ApiFailure::invalid(format!(
-        "{} lives in namespaces and no namespace is given; set metadata.namespace",
+        "{} is namespaced, but no namespace was specified; set metadata.namespace",
         resource.kind
     ))
 }

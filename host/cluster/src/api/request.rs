@@ -51,7 +51,7 @@ impl FromStr for PatchType {
             "merge" => Ok(Self::Merge),
             "strategic" => Ok(Self::Strategic),
             _ => Err(ApiFailure::invalid(format!(
-                "{text:?} is no type of patch; there are merge, json and strategic"
+                "unknown patch type {text:?}: expected merge, json or strategic"
             ))),
         }
     }
@@ -185,8 +185,8 @@ impl Prepared {
     }
 
     /// Builds a GET request for a non-resource path, such as `/version`.
-    pub(super) fn path(path: &str) -> Self {
-        Self::new(Method::GET, Place::nameless(path.to_owned()))
+    pub(super) fn for_path(raw_path: &str) -> Self {
+        Self::new(Method::GET, Place::nameless(raw_path.to_owned()))
     }
 
     pub(super) fn accepting(mut self, accept: &'static str) -> Self {
@@ -321,7 +321,7 @@ impl Prepared {
     ) -> Result<Self, ApiFailure> {
         if scope.label_selector.trim().is_empty() {
             return Err(ApiFailure::invalid(format!(
-                "deleting {resource} by selector needs a label selector; without one it would delete them all"
+                "cannot delete {resource} with an empty label selector: it would match all objects"
             )));
         }
         if resource.namespaced && scope.namespace.is_empty() {

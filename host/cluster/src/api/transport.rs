@@ -33,7 +33,7 @@ pub(crate) struct Transport {
 impl Transport {
     pub(crate) fn new(target: &Target) -> Result<Self, ApiFailure> {
         let client = connect(target, Connections::Many).map_err(|error| {
-            ApiFailure::invalid(format!("no client can be made of the target: {error}"))
+            ApiFailure::invalid(format!("cannot create a client for the target: {error}"))
         })?;
         Ok(Self {
             client,
@@ -66,7 +66,7 @@ impl Transport {
                     return Err(ApiFailure::own(
                         Code::TooLarge,
                         format!(
-                            "{}: the answer has more than {} bytes; select fewer objects",
+                            "{}: the response exceeds the limit of {} bytes; select fewer objects",
                             what(),
                             max_body_bytes
                         ),
@@ -106,7 +106,7 @@ pub(crate) fn foreign_content(
     unexpected: &UnexpectedType,
 ) -> ApiFailure {
     let message = format!(
-        "{request}: HTTP {status} is no API response (content type: {unexpected}); a gateway or a sign-in page may have \
+        "{request}: HTTP {status} is not an API response (content type: {unexpected}); a gateway or a sign-in page may have \
          responded instead of the API server: check the server URL, the proxy and the credentials"
     );
     ApiFailure {
@@ -119,7 +119,7 @@ pub(crate) fn parse(what: &str, body: &[u8]) -> Result<Value, ApiFailure> {
     serde_json::from_slice(body).map_err(|error| {
         ApiFailure::own(
             Code::Failed,
-            format!("{what}: the answer is not JSON: {error}; is this an API server?"),
+            format!("{what}: the response is not valid JSON: {error}; check that the URL points to an API server"),
         )
     })
 }

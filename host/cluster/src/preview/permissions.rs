@@ -56,7 +56,8 @@ impl Inspector {
             if scopes.len() > MAX_NAMESPACES {
                 let rest = scopes.len() - MAX_NAMESPACES;
                 missing.push(format!(
-                    "{request} cluster-wide ({rest} more namespaces were not checked)"
+                    "{request} cluster-wide ({} not checked)",
+                    kperf_text::count(rest, "more namespace")
                 ));
             }
         }

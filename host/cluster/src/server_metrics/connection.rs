@@ -62,7 +62,7 @@ pub(super) async fn get(
             ),
         )
         .body(Empty::<Bytes>::new());
-    let mut request = request.map_err(|error| failed("the request", &error))?;
+    let mut request = request.map_err(|error| failed("cannot build the request", &error))?;
     let headers = target.headers.headers();
     request.headers_mut().extend(headers.clone());
     let sent = Instant::now();
@@ -74,7 +74,7 @@ pub(super) async fn get(
             let stream = TlsConnector::from(Arc::new(config))
                 .connect(tls.server_name.clone(), tcp)
                 .await
-                .map_err(|error| failed("TLS", &error))?;
+                .map_err(|error| failed("TLS handshake failed", &error))?;
             exchange(stream, request).await?
         }
     };
@@ -108,7 +108,7 @@ where
     // The connection ends with the body, or when the caller drops it.
     tokio::spawn(async move {
         if let Err(error) = connection.await {
-            tracing::debug!(%error, "a connection for metrics ended");
+            tracing::debug!(%error, "metrics connection closed with an error");
         }
     });
     send.send_request(request)
@@ -126,7 +126,9 @@ fn host(target: &Target) -> String {
 
 async fn through_proxy(target: &Target, authority: &str) -> io::Result<TcpStream> {
     let Some(proxy) = &target.proxy else {
-        return Err(io::Error::other("no address and no proxy"));
+        return Err(io::Error::other(
+            "the instance has no address and no proxy is configured",
+        ));
     };
     let authority: Authority = authority.parse().map_err(io::Error::other)?;
     let port = authority.port_u16().unwrap_or(target.port);

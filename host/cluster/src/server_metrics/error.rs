@@ -9,22 +9,23 @@ use super::text::TextError;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ScrapeError {
     #[error(
-        "the server does not show its metrics to this user (403{of_server}); they need the right `get` on the non-resource URL `/metrics`: \
-         kubectl create clusterrole metrics-reader --verb=get --non-resource-url=/metrics, bound to the user"
+        "access to the server's metrics is forbidden (403{of_server}); the user needs the RBAC permission `get` on the \
+         non-resource URL `/metrics`: run `kubectl create clusterrole metrics-reader --verb=get --non-resource-url=/metrics` \
+         and bind the role to the user"
     )]
     Forbidden {
         /// The server's message prefixed with `: `, or empty.
         of_server: String,
     },
-    #[error("`/metrics` answers {0}")]
+    #[error("`/metrics` returned {0}")]
     Status(StatusCode),
-    #[error("what `/metrics` shows is not what an API server shows")]
+    #[error("`/metrics` does not contain API server metrics")]
     NotAnApiServer,
-    #[error("`/metrics` is not in Prometheus' text format: {0}")]
+    #[error("`/metrics` is not in the Prometheus text format: {0}")]
     Text(#[from] TextError),
     #[error("{0}")]
     Connection(String),
-    #[error("no answer within {} s", .0.as_secs_f64())]
+    #[error("timed out after {} s", .0.as_secs_f64())]
     Deadline(Duration),
 }
 

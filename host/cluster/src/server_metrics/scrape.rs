@@ -93,7 +93,7 @@ impl fmt::Debug for Scraper {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Scraper")
             .field("url", &self.target.url())
-            .field("places", &self.places)
+            .field("endpoints", &self.places)
             .finish_non_exhaustive()
     }
 }
@@ -115,9 +115,9 @@ impl Scraper {
         };
         match tokio::time::timeout(FIND, find::of_url(target, resolver)).await {
             Ok(Ok(places)) if !places.is_empty() => scraper.places = places,
-            Ok(Ok(_)) => scraper.unresolved = Some("the name has no address".to_owned()),
+            Ok(Ok(_)) => scraper.unresolved = Some("the host name has no addresses".to_owned()),
             Ok(Err(error)) => scraper.unresolved = Some(error.to_string()),
-            Err(_) => scraper.unresolved = Some("the name was not resolved in time".to_owned()),
+            Err(_) => scraper.unresolved = Some("timed out resolving the host name".to_owned()),
         }
         // Requests carry the run's credentials, and only a verified certificate proves that an address from the
         // EndpointSlice belongs to the cluster. A proxy may reach different addresses than this machine does.
@@ -134,7 +134,7 @@ impl Scraper {
                 }
             }
         }
-        tracing::debug!(places = ?scraper.places, "instances of the API server");
+        tracing::debug!(endpoints = ?scraper.places, "discovered API server instances");
         scraper
     }
 
@@ -210,11 +210,11 @@ impl Scraper {
                 }
                 Ok((response, _)) => {
                     let status = response.status();
-                    tracing::debug!(%status, "the instances of the API server cannot be read");
+                    tracing::debug!(%status, "cannot read the API server's EndpointSlice");
                     return Vec::new();
                 }
                 Err(error) => {
-                    tracing::debug!(%error, place = place.name, "an address does not answer");
+                    tracing::debug!(%error, endpoint = place.name, "API server address is unreachable");
                 }
             }
         }

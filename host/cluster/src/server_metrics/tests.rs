@@ -33,7 +33,7 @@ impl Resolve for Fixed {
             if host == NAME {
                 Ok(self.0.clone())
             } else {
-                Err(io::Error::other(format!("nobody knows {host}")))
+                Err(io::Error::other(format!("unknown host {host}")))
             }
         })
     }
@@ -250,7 +250,7 @@ async fn through_a_proxy_the_name_is_asked_once() {
     };
     let scrape = Scraper::find_with(&target, &nobody).await.scrape().await;
     let message = scrape.failures[0].error.to_string();
-    assert!(message.contains("the proxy answered"), "{message}");
+    assert!(message.contains("the proxy responded"), "{message}");
     assert!(message.contains("407"), "{message}");
 }
 
@@ -291,7 +291,7 @@ async fn what_cannot_be_read_says_why_and_spoils_nothing_else() {
     let scrape = Scraper::find_with(&unknown, &resolver).await.scrape().await;
     let message = scrape.failures[0].error.to_string();
     assert!(
-        message.contains("nobody knows nowhere.example"),
+        message.contains("unknown host nowhere.example"),
         "{message}"
     );
 }

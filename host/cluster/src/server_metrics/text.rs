@@ -84,7 +84,7 @@ impl Reader {
         if self.rest.len() + bytes.len() > MAX_LINE_BYTES {
             return Err(TextError {
                 line: self.line + 1,
-                reason: format!("it is longer than {MAX_LINE_BYTES} bytes"),
+                reason: format!("the line is longer than {MAX_LINE_BYTES} bytes"),
             });
         }
         self.rest.extend_from_slice(bytes);
@@ -99,7 +99,7 @@ impl Reader {
         }
         Err(TextError {
             line: self.line + 1,
-            reason: "the text ends within a line".to_owned(),
+            reason: "unexpected end of input".to_owned(),
         })
     }
 }
@@ -120,12 +120,12 @@ fn read_line(
     let (name, rest) = line.split_at(name_end);
     let name = std::str::from_utf8(name).unwrap_or_default();
     if name.is_empty() || name.starts_with(|first: char| first.is_ascii_digit()) {
-        return Err("it does not begin with the name of a metric".to_owned());
+        return Err("expected a metric name".to_owned());
     }
     if !wanted(name) {
         return Ok(());
     }
-    let rest = std::str::from_utf8(rest).map_err(|_| format!("{name}: not UTF-8"))?;
+    let rest = std::str::from_utf8(rest).map_err(|_| format!("{name}: invalid UTF-8"))?;
     let (labels, rest) = match behind(b'{', rest) {
         Some(inside) => read_labels(inside).map_err(|reason| format!("{name}: {reason}"))?,
         None => (Vec::new(), rest),
@@ -139,10 +139,10 @@ fn read_line(
     if let Some(stamp) = words.next()
         && stamp.parse::<i64>().is_err()
     {
-        return Err(format!("{name}: {stamp:?} is not a time stamp"));
+        return Err(format!("{name}: {stamp:?} is not a timestamp"));
     }
     if words.next().is_some() {
-        return Err(format!("{name}: more follows its value"));
+        return Err(format!("{name}: unexpected text after the timestamp"));
     }
     each(&Sample {
         name,
@@ -163,16 +163,16 @@ fn read_labels(mut text: &str) -> Result<(Labels<'_>, &str), String> {
         }
         let (key, after) = memchr(b'=', text.as_bytes())
             .and_then(|at| Some((text.get(..at)?.trim_ascii(), text.get(at + 1..)?)))
-            .ok_or("its labels have no closing brace")?;
+            .ok_or("missing closing brace after the labels")?;
         let after =
-            behind(b'"', after).ok_or_else(|| format!("the value of label {key} has no quotes"))?;
-        let (value, after) =
-            quoted(after).ok_or_else(|| format!("the value of label {key} does not end"))?;
+            behind(b'"', after).ok_or_else(|| format!("the value of label {key} is not quoted"))?;
+        let (value, after) = quoted(after)
+            .ok_or_else(|| format!("the value of label {key} has no closing quote"))?;
         labels.push((key, value));
         text = match behind(b',', after) {
             Some(after) => after,
             None if behind(b'}', after).is_some() => after,
-            None => return Err(format!("after label {key} there is no comma")),
+            None => return Err(format!("expected a comma after label {key}")),
         };
     }
 }

@@ -208,13 +208,13 @@ impl Bulk {
         let rate = options.rate_per_sec;
         if !rate.is_finite() || rate < 0.0 {
             return Err(ApiFailure::invalid(format!(
-                "the rate of bulk {:?} is {rate} actions a second; give a number from 0 (no pace)",
+                "invalid rate for bulk {:?}: {rate} actions per second; expected a positive number, or 0 for no rate limit",
                 options.name
             )));
         }
         if options.in_flight > MAX_IN_FLIGHT {
             return Err(ApiFailure::invalid(format!(
-                "bulk {:?} asks for {} actions at once; at most {MAX_IN_FLIGHT} are possible",
+                "bulk {:?} requests {} actions in flight, which exceeds the limit of {MAX_IN_FLIGHT}",
                 options.name, options.in_flight
             )));
         }
@@ -256,7 +256,7 @@ impl Bulk {
                 let last = self.last_at_ns.fetch_max(action.at_ns, Ordering::Relaxed);
                 if action.at_ns < last {
                     return Err(ApiFailure::invalid(format!(
-                        "the actions of bulk {:?} must be pushed in the order of their times; {} ns comes after {last} ns",
+                        "the actions of bulk {:?} must be pushed in order of their scheduled times; {} ns was pushed after {last} ns",
                         self.name, action.at_ns
                     )));
                 }
@@ -269,10 +269,10 @@ impl Bulk {
             self.shared.unfinished.fetch_add(1, Ordering::Relaxed);
             let room = Arc::clone(&self.shared.session.action_memory);
             let room = tokio::select! {
-                biased;
-                () = self.shared.ended() => return Err(self.shared.reason()),
-                room = room.acquire_many_owned(action.kib()) => room,
-            };
+                            biased;
+                            () = self.shared.ended() => return Err(self.shared.reason()),
+            acquired = memory.acquire_many_owned(action.kib()) => acquired,
+                        };
             // The semaphore is never closed.
             let Ok(room) = room else {
                 return Err(self.shared.reason());
@@ -297,7 +297,7 @@ impl Bulk {
         if let Err(error) = (&mut dispatcher.0).await {
             shared.end(&ApiFailure::own(
                 Code::Failed,
-                format!("the bulk was lost: {error}"),
+                format!("the bulk's dispatcher task failed: {error}"),
             ));
         }
         let mut record = std::mem::take(&mut *shared.record.lock());
@@ -356,7 +356,7 @@ async fn dispatch(
         if let Err(error) = result {
             shared.end(&ApiFailure::own(
                 Code::Failed,
-                format!("an action was lost: {error}"),
+                format!("a bulk action's task failed: {error}"),
             ));
         }
     }

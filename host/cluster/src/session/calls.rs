@@ -43,7 +43,10 @@ impl Session {
     }
 
     /// `subresource` is empty for the object itself.
-    #[allow(clippy::too_many_arguments, reason = "each is a part of the request")]
+    #[allow(
+        clippy::too_many_arguments,
+        reason = "each argument is a part of the request"
+    )]
     pub async fn patch(
         &self,
         api_version: &str,
@@ -86,7 +89,7 @@ impl Session {
         let resource = self.resource(api_version, kind).await?;
         if resource.is("", "namespaces") {
             return Err(ApiFailure::invalid(
-                "the server does not delete namespaces by selector; delete them one by one",
+                "namespaces cannot be deleted by selector; delete them individually",
             ));
         }
         let namespaces = if resource.namespaced && scope.namespace.is_empty() {

@@ -90,7 +90,7 @@ pub async fn clean(
         Err(failure) => {
             return CleanReport {
                 errors: vec![format!(
-                    "nothing was deleted: what there is could not be found: {failure}"
+                    "nothing was deleted: API discovery failed: {failure}"
                 )],
                 ..CleanReport::default()
             };

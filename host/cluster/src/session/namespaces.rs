@@ -62,7 +62,7 @@ impl Session {
                     return Ok(namespace);
                 }
                 let message =
-                    format!("the run's namespace {name:?} is gone, and there is another one");
+                    format!("the run's namespace {name:?} was deleted and replaced by another with the same name");
                 Err(ApiFailure::own(Code::NotFound, message))
             });
         if matches!(&found, Err(failure) if failure.code == Code::NotFound) {
@@ -97,7 +97,7 @@ impl Session {
             Ok(_) => Err(ApiFailure::own(
                 Code::Conflict,
                 format!(
-                    "namespace {name:?} is being deleted; wait until it is gone, then create it anew"
+                    "namespace {name:?} is terminating; wait until it is deleted, then create it again"
                 ),
             )),
             // The run's namespace was deleted, and another user has reused the name.
@@ -146,7 +146,7 @@ impl Session {
                 return Err(ApiFailure::own(
                     Code::Timeout,
                     format!(
-                        "{} of {} namespaces are still there after {} s; {name}: {holding}",
+                        "{} of {} namespaces not deleted after {} s; {name}: {holding}",
                         left.len(),
                         names.len(),
                         timeout.as_secs_f64(),

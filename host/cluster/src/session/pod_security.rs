@@ -46,8 +46,8 @@ fn label_denied(namespace: &Value, label: &str) -> ApiFailure {
     ApiFailure::own(
         Code::Denied,
         format!(
-            "the run may not give namespace {name:?} the label {label}, by which its pods could reach the nodes or what \
-             is others'; to allow it, add --grant '{ANY_LABELS_GRANT}'"
+            "the run is not allowed to set the label {label} on namespace {name:?}, because it could give pods access to \
+             the nodes or to other users' resources; to allow it, add --grant '{ANY_LABELS_GRANT}'"
         ),
     )
 }

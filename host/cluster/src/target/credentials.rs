@@ -42,7 +42,7 @@ pub(crate) async fn build(
         let mut file = TokenFile::new(PathBuf::from(path), origin.clone());
         let first = match (file.read(), &info.token) {
             (Err(problem), Some(token)) => {
-                tracing::warn!("{problem}; the token beside it is used");
+                tracing::warn!("{problem}; using `token` from the kubeconfig instead");
                 rotating::bearer(token.expose_secret()).map_err(|_| problem)?
             }
             (read, _) => read?,
@@ -97,8 +97,8 @@ fn open(config: &kube::Config) -> Result<Option<Asked>, kube::Error> {
     Ok(layer.map(|layer| BoxCloneService::new(layer.layer(echo()))))
 }
 
-const UNSENDABLE: &str = "the token it gave cannot be sent as a header";
-const NO_TOKEN: &str = "the plugin gave no token";
+const UNSENDABLE: &str = "the returned token cannot be sent as a header";
+const NO_TOKEN: &str = "the plugin returned no token";
 
 type Asked = BoxCloneService<Request<Body>, Response<()>, BoxError>;
 
@@ -233,23 +233,28 @@ fn described(info: &AuthInfo, origin: &str, error: &AuthError) -> TargetError {
             let said = String::from_utf8_lossy(&out.stderr);
             let said = said.trim();
             if said.is_empty() {
-                format!("failed ({}); run it by hand to see why", out.status)
+                format!(
+                    "failed ({}); run the command manually to see the cause",
+                    out.status
+                )
             } else {
                 format!("failed ({}): {}", out.status, tail(said))
             }
         }
         AuthError::AuthExecParse(_) => {
-            "printed something that is not an ExecCredential; run it by hand to see what".into()
+            "did not print a valid ExecCredential; run the command manually to see its output"
+                .into()
         }
         AuthError::ExecPluginFailed => {
-            "printed an ExecCredential without status; log in again with its own command".into()
+            "printed an ExecCredential without status; log in again with the plugin's login command"
+                .into()
         }
         AuthError::MalformedTokenExpirationDate(_) => {
-            "gave an expirationTimestamp that is not RFC 3339".into()
+            "returned an expirationTimestamp that is not in RFC 3339 format".into()
         }
         AuthError::MissingCommand => "has no command; set exec.command".into(),
         AuthError::UnrefreshableTokenResponse => {
-            "gave a token that expires and then none to replace it".into()
+            "returned an expiring token, but no new token on refresh".into()
         }
         AuthError::AuthExec(message) if info.exec.is_none() => {
             // Use kube's messages about a provider, except those that quote its output.

@@ -20,7 +20,7 @@ pub enum TargetError {
         source: std::io::Error,
     },
     #[error(
-        "{}{}: not a valid kubeconfig: {reason}. `kubectl config view --kubeconfig FILE` shows whether kubectl reads it",
+        "{}{}: not a valid kubeconfig: {reason}. Run `kubectl config view --kubeconfig FILE` to check whether kubectl accepts it",
         path.display(),
         position.map(|(line, column)| format!(":{line}:{column}")).unwrap_or_default()
     )]
@@ -33,7 +33,7 @@ pub enum TargetError {
     },
     #[error("{origin}: current-context is not set; pass --context NAME ({available})")]
     NoCurrentContext { origin: String, available: String },
-    #[error("{origin}: {kind} {name:?} does not exist; there is {available}")]
+    #[error("{origin}: {kind} {name:?} does not exist; available: {available}")]
     Unknown {
         /// The kubeconfig, and the context that refers to the name.
         origin: String,

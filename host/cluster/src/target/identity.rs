@@ -40,18 +40,17 @@ pub(crate) fn of_pem(
 ) -> Result<Arc<dyn ResolvesClientCert>, String> {
     let chain: Vec<CertificateDer<'static>> = CertificateDer::pem_slice_iter(certificates)
         .collect::<Result<_, _>>()
-        .map_err(|_| "the client certificate is no PEM")?;
-    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "the client key is no PEM")?;
+        .map_err(|_| "the client certificate is not valid PEM")?;
+    let key = PrivateKeyDer::from_pem_slice(key).map_err(|_| "the client key is not valid PEM")?;
     let key = rustls::crypto::ring::sign::any_supported_type(&key).map_err(|_| {
-        "the client key is of a kind that cannot be used here, such as ECDSA P-521; have a certificate made for an RSA or \
-         ECDSA P-256 key"
+        "unsupported client key type, such as ECDSA P-521; request a certificate for an RSA or ECDSA P-256 key"
     })?;
     let identity = CertifiedKey::new(chain, key);
     // For some certificates it cannot be determined whether the key matches, so only a definite mismatch is rejected.
     if let Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch)) =
         identity.keys_match()
     {
-        return Err("the client key does not belong to its certificate".to_owned());
+        return Err("the client key does not match the client certificate".to_owned());
     }
     Ok(Arc::new(SingleCertAndKey::from(identity)))
 }
@@ -83,13 +82,15 @@ pub(crate) fn of_plugin(
                     *shared.write() = next;
                 }
                 Err(_) => tracing::warn!(
-                    "the client certificate was not renewed, the last one stays in use: its plugin failed"
+                    "cannot renew the client certificate: the exec credential plugin failed; keeping the current certificate"
                 ),
             }
         }
     };
     if let Err(error) = thread::Builder::new().name("identity".into()).spawn(renew) {
-        tracing::warn!("the client certificate will not be renewed: no thread: {error}");
+        tracing::warn!(
+            "the client certificate will not be renewed: cannot spawn a thread: {error}"
+        );
     }
     Ok(Some(Arc::new(Renewed {
         current,
@@ -108,7 +109,7 @@ struct Renewed {
 
 impl fmt::Debug for Renewed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Renewed")
+        f.write_str("RenewingResolver")
     }
 }
 

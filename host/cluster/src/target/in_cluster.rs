@@ -7,7 +7,7 @@ use crate::target::{environment::Environment, error::TargetError, loaded::Loaded
 pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
     let origin = "service account of this pod".to_owned();
     let variable = |key: &str, value: &Option<String>| {
-        let reason = "is not set: this is not a pod; pass --kubeconfig FILE or --server URL";
+        let reason = "is not set: not running in a pod; pass --kubeconfig FILE or --server URL";
         value
             .clone()
             .ok_or_else(|| TargetError::setting(&origin, key, reason))
@@ -24,7 +24,7 @@ pub(crate) fn load(environment: &Environment) -> Result<Loaded, TargetError> {
         .map_err(|_| TargetError::Setting {
             origin: origin.clone(),
             key: "KUBERNETES_SERVICE_HOST, KUBERNETES_SERVICE_PORT".into(),
-            reason: format!("{host:?} and {port:?} are not a host and a port"),
+            reason: format!("invalid host {host:?} or port {port:?}"),
         })?;
     let mut config = kube::Config::new(url);
     let authority = environment.service_account.join("ca.crt");

@@ -69,7 +69,7 @@ impl Found<'_> {
         serde_path_to_error::deserialize(self.settings).map_err(|error| TargetError::Setting {
             origin: self.origin.clone(),
             key: error.path().to_string(),
-            reason: "has a value that is not possible there".into(),
+            reason: "has an invalid value".into(),
         })
     }
 
@@ -134,7 +134,7 @@ pub(crate) fn pick(
             }
             // kubectl also continues without the user.
             Err(_) => warnings.push(format!(
-                "{user_origin}: user {:?}: there is no such user; requests are anonymous",
+                "{user_origin}: user {:?} not found; requests are anonymous",
                 text("user")
             )),
         }
@@ -255,7 +255,10 @@ fn paths(environment: &Environment, path: Option<&Path>) -> Result<Vec<PathBuf>,
         .collect();
     if present.is_empty() {
         return Err(TargetError::NoTarget {
-            looked: format!("KUBECONFIG names {}, which does not exist", join(&listed)),
+            looked: format!(
+                "KUBECONFIG is set to {}, which does not exist",
+                join(&listed)
+            ),
         });
     }
     Ok(present)

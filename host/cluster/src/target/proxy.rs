@@ -33,7 +33,7 @@ pub(crate) fn choose(
         return Err(TargetError::Setting {
             origin: origin.into(),
             key: key.into(),
-            reason: "is not the URL of a proxy, as http://[USER:PASSWORD@]HOST:PORT or socks5://HOST:PORT (https:// proxies are not supported)".into(),
+            reason: "invalid proxy URL: expected http://[USER:PASSWORD@]HOST:PORT or socks5://HOST:PORT (https:// proxies are not supported)".into(),
         });
     };
     let authority = full.authority().map_or("", |authority| authority.as_str());

@@ -168,19 +168,19 @@ impl Address {
             .is_some_and(|authority| authority.as_str().contains('@'))
         {
             return Err(invalid(
-                "holds a user name or password; give credentials as settings of the user",
+                "must not contain a user name or password; set the credentials in the user entry",
             ));
         }
         if url.query().is_some() {
             return Err(invalid(
-                "has a query; give scheme, host, port and path only",
+                "must not contain a query; specify only the scheme, host, port and path",
             ));
         }
         let host = url
             .host()
             .map(proxy::bare)
             .filter(|host| !host.is_empty())
-            .ok_or_else(|| invalid("names no host"))?
+            .ok_or_else(|| invalid("has no host"))?
             .to_owned();
         // An invalid port must not fall back to the default port.
         let port = match url.port() {

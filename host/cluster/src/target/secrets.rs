@@ -142,7 +142,7 @@ pub(crate) fn note_user(user: &AuthInfo) {
     for (_, secret) in provider.filter(|(key, _)| OF_PROVIDERS.contains(&key.as_str())) {
         // Use a different name from tokens, which are renewed often: only the most recent secrets of each name are
         // stored.
-        note("a secret of the login for the API server", secret);
+        note("an auth-provider secret for the API server", secret);
     }
     let key = match (&user.client_key_data, &user.client_key) {
         (Some(data), _) => tls::decode(data.expose_secret()),

@@ -28,13 +28,13 @@ pub(crate) fn load(source: &ServerFlags) -> Result<Loaded, TargetError> {
     if source.token.is_some() && source.token_file.is_some() {
         return Err(setting(
             "--token",
-            "cannot be given together with --token-file",
+            "cannot be used together with --token-file",
         ));
     }
     if source.insecure_skip_tls_verify && source.ca_file.is_some() {
         return Err(setting(
             "--insecure-skip-tls-verify",
-            "cannot be given together with --ca-file",
+            "cannot be used together with --ca-file",
         ));
     }
     let url: Uri = complete_url(&source.url, "https")
@@ -57,9 +57,9 @@ pub(crate) fn load(source: &ServerFlags) -> Result<Loaded, TargetError> {
     }
     let description = kperf_text::flag("--server", without_userinfo(&source.url));
     let user = if source.client_certificate.is_some() {
-        "of the client certificate"
+        "from the client certificate"
     } else if source.token.is_some() || source.token_file.is_some() {
-        "of the bearer token"
+        "from the bearer token"
     } else {
         "anonymous"
     };

@@ -10,7 +10,7 @@ use crate::target::{
 };
 
 pub(super) const NO_HEADER: &str =
-    "cannot be sent as a header; it holds a line break or another control character";
+    "cannot be sent as a header: it contains a line break or another control character";
 
 /// Validates a cluster, and returns its CA certificates if it specifies any.
 pub(crate) fn check_cluster(
@@ -32,7 +32,7 @@ pub(crate) fn check_cluster(
         data.retain(|c| !c.is_whitespace());
     }
     if cluster.server.is_none() {
-        let reason = "is missing; give the URL of the API server";
+        let reason = "is missing; set it to the URL of the API server";
         return Err(TargetError::setting(origin, "server", reason));
     }
     let authorities = tls::certificates(
@@ -48,7 +48,7 @@ pub(crate) fn check_cluster(
     )?;
     if cluster.insecure_skip_tls_verify == Some(true) && authorities.is_some() {
         warnings.push(format!(
-            "{origin}: insecure-skip-tls-verify is set: the certificate authority is not used"
+            "{origin}: insecure-skip-tls-verify is set, so the CA certificate is ignored"
         ));
     }
     Ok(authorities)
@@ -97,7 +97,7 @@ pub(crate) fn check_user(info: &mut AuthInfo, origin: &str) -> Result<(), Target
         ("client-key", info.client_key.as_deref()),
     )?;
     if certificate.is_some() && key.is_none() {
-        let reason = "is missing beside the client certificate; give client-key or client-key-data";
+        let reason = "is missing; a client certificate requires client-key or client-key-data";
         return Err(TargetError::setting(origin, "client-key", reason));
     }
     // client-go runs an exec plugin only for a user without credentials, and an auth provider only for a user without a

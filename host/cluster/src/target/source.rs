@@ -95,7 +95,7 @@ pub fn detect_in(
         |path| format!("{} does not exist", path.display()),
     );
     Err(TargetError::NoTarget {
-        looked: format!("KUBECONFIG is not set, {home}, and this is not a pod"),
+        looked: format!("KUBECONFIG is not set, {home}, and this process is not running in a pod"),
     })
 }
 

@@ -41,8 +41,12 @@ pub(crate) fn checked_pem(
     let (key, pem) = match (data, file) {
         (Some(data), _) => {
             // The decoder's own message would reveal a byte of the key and its offset.
-            let pem = decode(data)
-                .ok_or_else(|| setting(data_key, "is not base64; encode the PEM once".into()))?;
+            let pem = decode(data).ok_or_else(|| {
+                setting(
+                    data_key,
+                    "is not base64; expected base64-encoded PEM data".into(),
+                )
+            })?;
             (data_key, pem)
         }
         (None, Some(file)) => {
@@ -68,7 +72,7 @@ pub(crate) fn checked_pem(
         Material::PrivateKey => ("private key", PrivateKeyDer::from_pem_slice(&pem).is_ok()),
     };
     if !found {
-        return Err(setting(key, format!("{at}holds no {what} in PEM form")));
+        return Err(setting(key, format!("{at}contains no PEM-encoded {what}")));
     }
     Ok(Some(pem))
 }
@@ -112,7 +116,7 @@ pub(crate) fn build(
         } else {
             "server".into()
         },
-        reason: format!("{name:?} is neither a host name nor an address"),
+        reason: format!("{name:?} is neither a host name nor an IP address"),
     })?;
     let settings = client_config(&config).map_err(|error| TargetError::Tls {
         // After validation, only these errors remain: a key that does not match its certificate, a certificate that is
@@ -122,7 +126,7 @@ pub(crate) fn build(
         } else {
             user_origin.into()
         },
-        reason: format!("{error}; check the client certificate, its key and the authority"),
+        reason: format!("{error}; check the client certificate, its key and the CA certificate"),
     })?;
     // If the plugin returned no certificate, kube continues without one, and requests would be anonymous.
     if identity == Identity::FromPlugin && !settings.client_auth_cert_resolver.has_certs() {
@@ -130,7 +134,7 @@ pub(crate) fn build(
         return Err(TargetError::Exec {
             origin: user_origin.into(),
             command: command.unwrap_or_else(|| "(no command)".into()),
-            reason: "gave neither a token nor a certificate; run it by hand to see why".into(),
+            reason: "returned neither a token nor a certificate; run the command manually to see the cause".into(),
         });
     }
     Ok(Tls {

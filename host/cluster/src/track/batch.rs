@@ -60,7 +60,7 @@ pub(crate) async fn read_batch(
         match frame {
             None => return Some(Ok(())),
             Some(Err(error)) => {
-                return Some(Err(format!("a watch broke off: {}", with_causes(&error))));
+                return Some(Err(format!("watch interrupted: {}", with_causes(&error))));
             }
             Some(Ok(frame)) => {
                 if let Ok(data) = frame.into_data() {

@@ -10,7 +10,7 @@ pub enum TrackError {
     },
     /// The server rejected the request, and retrying would not help.
     #[error(
-        "track {name:?}: the server answered {status} to GET {path}: {message}{}",
+        "track {name:?}: the server returned {status} for GET {path}: {message}{}",
         advice(*status)
     )]
     Refused {
@@ -20,29 +20,29 @@ pub enum TrackError {
         path: String,
         message: String,
     },
-    #[error("track {name:?}: no list and watch of GET {path} within {seconds} s: {reason}")]
+    #[error("track {name:?}: cannot list and watch {path} within {seconds} s: {reason}")]
     Unavailable {
         name: String,
         path: String,
         seconds: u64,
         reason: String,
     },
-    #[error(
-        "track {name:?}: the server sent {what} of more than {limit_bytes} bytes; it is not what it should be"
-    )]
+    #[error("track {name:?}: the server sent {what} that exceeds the limit of {limit_bytes} bytes")]
     TooLong {
         name: String,
         /// `an event` or `a page`.
         what: &'static str,
         limit_bytes: usize,
     },
-    #[error("track {name:?}: more than {limit} objects; select fewer, or raise the limit")]
+    #[error("track {name:?}: more than {limit} objects; select fewer objects, or raise the limit")]
     TooManyObjects { name: String, limit: usize },
     #[error("track {name:?}: cannot start: {reason}")]
     Start { name: String, reason: String },
-    #[error("there is no milestone {index}; the spec has {count}, counted from 0")]
+    #[error(
+        "milestone index {index} is out of range: indices start at 0 and must be less than {count}"
+    )]
     NoMilestone { index: usize, count: usize },
-    #[error("the tracker's thread ended unexpectedly; please report this with the log")]
+    #[error("the tracker thread exited unexpectedly; please report this bug with the log")]
     Lost,
     #[error("the tracker was stopped")]
     Stopped,
@@ -51,8 +51,8 @@ pub enum TrackError {
 fn advice(status: u16) -> &'static str {
     match status {
         401 => ". Check the credentials of this context",
-        403 => ". Ask for the verbs list and watch on this resource",
-        404 => ". `kubectl api-resources` shows what the server has",
+        403 => ". RBAC permission to list and watch this resource is required",
+        404 => ". Run `kubectl api-resources` to list the available resources",
         _ => "",
     }
 }

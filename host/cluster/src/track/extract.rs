@@ -75,7 +75,7 @@ impl<'de> Visitor<'de> for EventVisitor<'_, '_, 'de> {
     type Value = Option<&'de str>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("an event of a watch")
+        f.write_str("a watch event")
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Self::Value, A::Error> {

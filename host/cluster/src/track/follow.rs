@@ -206,7 +206,7 @@ impl Follower {
             let answer = self.options.answer;
             let (body, stamp) = timeout(answer, self.page(request))
                 .await
-                .map_err(|_| silent("a list", answer))??;
+                .map_err(|_| silent("list", answer))??;
             let mut ledger = self.shared.ledger.lock();
             let meta = match ledger.page(&body, self.nanos(stamp), origin) {
                 Ok(meta) => meta,
@@ -240,7 +240,7 @@ impl Follower {
                 if error.is::<LengthLimitError>() {
                     self.too_long("a page", limit)
                 } else {
-                    Failure::Connection(format!("a list broke off: {}", with_causes(&*error)))
+                    Failure::Connection(format!("list interrupted: {}", with_causes(&*error)))
                 }
             })?;
         Ok((body.to_bytes(), Instant::now()))
@@ -255,7 +255,7 @@ impl Follower {
         let answer = self.options.answer;
         let response = timeout(answer, self.send(request))
             .await
-            .map_err(|_| silent("a watch", answer))??;
+            .map_err(|_| silent("watch", answer))??;
         let opened = Instant::now();
         // Give the server 30 seconds beyond the requested timeout to end the watch.
         let ends = opened + Duration::from_secs(seconds) + Duration::from_secs(30);
@@ -264,7 +264,7 @@ impl Follower {
             .is_ready()
             .then(|| opened.saturating_duration_since(self.away_since));
         if let Some(gap) = gap {
-            tracing::debug!(track = self.name, ?gap, version, "watches again");
+            tracing::debug!(track = self.name, ?gap, version, "watch resumed");
         }
         self.refused_since = None;
         self.opened();
@@ -301,11 +301,14 @@ impl Follower {
                     let is_new = self.shared.ledger.lock().resource_version != version;
                     if lasted < SHORT_WATCH && !is_new {
                         return Err(Failure::Answer(
-                            format!("the server ended a watch after {} ms", lasted.as_millis()),
+                            format!(
+                                "the server closed the watch after {} ms",
+                                lasted.as_millis()
+                            ),
                             None,
                         ));
                     }
-                    tracing::debug!(track = self.name, ?lasted, "a watch ended");
+                    tracing::debug!(track = self.name, ?lasted, "watch ended");
                     let now = Instant::now();
                     if is_up_to_date(now) {
                         self.away_since = now;
@@ -322,7 +325,7 @@ impl Follower {
             end = match timeout(patience, reading).await {
                 Ok(end) => end,
                 Err(_) => Some(Err(format!(
-                    "a watch was silent for {} s",
+                    "the watch received no data for {} s",
                     patience.as_secs()
                 ))),
             };
@@ -406,7 +409,7 @@ impl Follower {
             LineError::Garbage(reason) => {
                 ledger.counts.garbage += 1;
                 Failure::Answer(
-                    format!("the server sent what is no event or list: {reason}"),
+                    format!("the server sent an invalid event or list: {reason}"),
                     None,
                 )
             }
@@ -435,7 +438,7 @@ impl Follower {
         let request = request.map_err(|error| {
             Failure::Ends(TrackError::Spec {
                 name: self.name.clone(),
-                reason: format!("makes no request: {error}"),
+                reason: format!("cannot build the request: {error}"),
             })
         })?;
         let response = self
@@ -475,14 +478,14 @@ impl Follower {
         wish: Option<Duration>,
     ) -> Failure {
         match status.as_u16() {
-            410 => Failure::Expired(format!("the server answered 410: {message}")),
+            410 => Failure::Expired(format!("the server returned 410: {message}")),
             code @ (400 | 401 | 403 | 404 | 405 | 422) => Failure::Refused(TrackError::Refused {
                 name: self.name.clone(),
                 status: code,
                 path: self.collection.path.clone(),
                 message,
             }),
-            code => Failure::Answer(format!("the server answered {code}: {message}"), wish),
+            code => Failure::Answer(format!("the server returned {code}: {message}"), wish),
         }
     }
 }
@@ -506,7 +509,7 @@ impl From<LineError> for Stop {
 
 fn silent(what: &str, patience: Duration) -> Failure {
     Failure::Connection(format!(
-        "no answer to {what} within {} s",
+        "{what} request timed out after {} s",
         patience.as_secs()
     ))
 }

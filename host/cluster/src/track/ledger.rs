@@ -60,10 +60,10 @@ impl Counts {
         // The text after the first sentence is about preemption.
         let why = why.split(". ").next().unwrap_or(why).trim_end_matches('.');
         let pods = match self.lack_node {
-            1 => "1 pod finds".to_owned(),
-            pods => format!("{pods} pods find"),
+            1 => "1 pod is".to_owned(),
+            pods => format!("{pods} pods are"),
         };
-        Some(format!("{pods} no node: {why}"))
+        Some(format!("{pods} unschedulable: {why}"))
     }
 }
 
@@ -221,7 +221,7 @@ impl Ledger {
                     message: status.message.into_owned(),
                 });
             }
-            other => return Err(garbage(format!("there is no event of type {other:?}"))),
+            other => return Err(garbage(format!("unknown event type {other:?}"))),
         }
         if !revision.is_empty() {
             self.resource_version.clear();
@@ -354,7 +354,7 @@ impl Ledger {
         let name = text(slots, plan::NAME).unwrap_or_default();
         let namespace = text(slots, plan::NAMESPACE).unwrap_or_default();
         if name.is_empty() {
-            return Err(LineError::Garbage("an object without a name".into()));
+            return Err(LineError::Garbage("the object has no name".into()));
         }
         let uid = match text(slots, plan::UID).filter(|uid| !uid.is_empty()) {
             Some(uid) => Uid::new(&uid),

@@ -6,7 +6,7 @@ use std::{fmt, sync::Arc};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[expect(
     clippy::struct_excessive_bools,
-    reason = "each says by itself what a stamp is worth"
+    reason = "the flags are independent, and each qualifies the accuracy of the timestamp"
 )]
 pub struct Stamp {
     /// The time at which this host read the event, in nanoseconds since the tracker's epoch.

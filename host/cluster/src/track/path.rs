@@ -44,7 +44,7 @@ impl FromStr for Path {
         while !rest.is_empty() {
             let Some(step) = rest.strip_prefix('/') else {
                 return Err(fail(
-                    "must be empty or begin with '/', as in /status/phase".into(),
+                    "must be empty or start with '/', as in /status/phase".into(),
                 ));
             };
             if let Some(pick) = step.strip_prefix('[') {
@@ -77,13 +77,13 @@ impl FromStr for Path {
                 let (token, after) = step.split_at_checked(end).unwrap_or((step, ""));
                 steps.push(Step::Field(unescape(token).ok_or_else(|| {
                     fail(format!(
-                        "in {token:?} a '~' is not followed by 0 or 1; write ~0 for '~' and ~1 for '/'"
+                        "invalid escape in {token:?}: '~' must be followed by 0 or 1; write ~0 for '~' and ~1 for '/'"
                     ))
                 })?));
                 rest = after;
             }
             if steps.len() > MAX_STEPS {
-                return Err(fail(format!("has more than {MAX_STEPS} steps")));
+                return Err(fail(format!("has more than {MAX_STEPS} segments")));
             }
         }
         Ok(Self {

@@ -119,13 +119,13 @@ impl Plan {
         }
         if spec.milestones.len() > MAX_MILESTONES {
             return Err(fail(format!(
-                "{} milestones; {MAX_MILESTONES} are possible",
+                "too many milestones: {} exceeds the limit of {MAX_MILESTONES}",
                 spec.milestones.len()
             )));
         }
         if spec.capture.len() > MAX_PARTS {
             return Err(fail(format!(
-                "{} captures; {MAX_PARTS} are possible",
+                "too many captures: {} exceeds the limit of {MAX_PARTS}",
                 spec.capture.len()
             )));
         }
@@ -150,11 +150,13 @@ impl Plan {
 
     fn goal(&mut self, milestone: &Milestone) -> Result<Goal, String> {
         if milestone.deleted && !milestone.checks.is_empty() {
-            return Err("a milestone is either `deleted` or has checks; make two of it".into());
+            return Err(
+                "a `deleted` milestone cannot have checks; split it into two milestones".into(),
+            );
         }
         if milestone.checks.len() > MAX_PARTS {
             return Err(format!(
-                "{} checks; {MAX_PARTS} are possible",
+                "too many checks: {} exceeds the limit of {MAX_PARTS}",
                 milestone.checks.len()
             ));
         }
@@ -184,7 +186,7 @@ impl Plan {
         let value = &check.value;
         let one = || {
             if value.is_null() {
-                Err("needs a value; for a field that is not there use absent".to_owned())
+                Err("requires a value; to check for a missing field, use absent".to_owned())
             } else {
                 Ok(Expected::new(value))
             }
@@ -192,17 +194,17 @@ impl Plan {
         let number = || {
             value
                 .as_f64()
-                .ok_or_else(|| format!("needs a number, not {value}"))
+                .ok_or_else(|| format!("expected a number, got {value}"))
         };
         let mut other = || {
             let path = value
                 .as_str()
-                .ok_or_else(|| format!("needs the path of another field, not {value}"))?;
+                .ok_or_else(|| format!("expected the path of another field, got {value}"))?;
             self.slot(path)
         };
         let test = match check.op {
             Op::Exists | Op::Absent if !value.is_null() => {
-                return Err(format!("takes no value, and there is {value}"));
+                return Err(format!("expected no value, got {value}"));
             }
             Op::Exists => Test::Exists,
             Op::Absent => Test::Absent,
@@ -212,7 +214,9 @@ impl Plan {
                 let values = value
                     .as_array()
                     .filter(|values| !values.is_empty() && !values.iter().any(|v| v.is_null()))
-                    .ok_or_else(|| format!("needs an array of values, not {value}"))?;
+                    .ok_or_else(|| {
+                        format!("expected a non-empty array of non-null values, got {value}")
+                    })?;
                 Test::OneOf(values.iter().map(Expected::new).collect())
             }
             Op::AtLeast => Test::AtLeast(number()?),

@@ -36,7 +36,7 @@ impl Collection {
                 .all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-' || c == '.');
             if !clean || (required && text.is_empty()) || text.starts_with('.') {
                 return Err(fail(format!(
-                    "{what} {text:?} is not a name of lower-case letters, digits, '-' and '.'"
+                    "invalid {what} {text:?}: use lower-case letters, digits, '-' and '.'"
                 )));
             }
         }
@@ -44,7 +44,7 @@ impl Collection {
         if let Some(namespace) = &spec.namespace {
             if !spec.namespaced {
                 return Err(fail(format!(
-                    "{} live in no namespace, and {namespace:?} is asked for",
+                    "{} are cluster-scoped, but namespace {namespace:?} was specified",
                     resource.plural
                 )));
             }

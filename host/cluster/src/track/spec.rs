@@ -134,7 +134,7 @@ impl FromStr for Op {
             .ok_or_else(|| {
                 let known: Vec<_> = Self::ALL.iter().map(|op| op.slug()).collect();
                 format!(
-                    "operator {text:?} does not exist; there is {}",
+                    "unknown operator {text:?}; expected one of {}",
                     known.join(", ")
                 )
             })

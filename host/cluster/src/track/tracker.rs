@@ -94,7 +94,7 @@ impl Tracker {
                     name: spec.name.clone(),
                     path,
                     seconds: options.start.as_secs(),
-                    reason: failure.as_deref().unwrap_or("no answer yet").to_owned(),
+                    reason: failure.as_deref().unwrap_or("no response yet").to_owned(),
                 });
             }
         }

@@ -73,7 +73,7 @@ pub fn trouble(pod: &Value) -> Option<Trouble> {
 }
 
 fn ended(terminated: &Value) -> String {
-    let mut said = format!("it ended with exit code {}", terminated["exitCode"]);
+    let mut said = format!("exited with code {}", terminated["exitCode"]);
     let message = text_of(&terminated["message"]);
     if !message.is_empty() {
         said.push_str(&format!(": {}", message.trim_end()));

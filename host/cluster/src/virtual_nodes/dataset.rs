@@ -80,16 +80,16 @@ impl DataSpec {
             "size must be greater than 0".to_owned()
         } else if self.size > MAX_SIZE {
             format!(
-                "size {} is too large: servers take no objects beyond {MAX_SIZE} bytes or so",
+                "size {} is too large: the limit is {MAX_SIZE} bytes, because the API server rejects much larger objects",
                 self.size
             )
         } else if !matches!(self.event_type.as_str(), "Normal" | "Warning") {
             format!(
-                "{:?} is no type of events; there are Normal and Warning",
+                "invalid event type {:?}: expected Normal or Warning",
                 self.event_type
             )
         } else if self.involved.0.is_empty() || self.involved.1.is_empty() {
-            "the involved object needs a kind and a name".to_owned()
+            "the involved object must have a kind and a name".to_owned()
         } else {
             return Ok(());
         };
@@ -117,7 +117,7 @@ fn check_name(name: &str) -> Result<(), DataError> {
         Err(DataError::Invalid("required non-empty name".to_owned()))
     } else if name.len() > MAX_NAME || !is_namespace(name) {
         Err(DataError::Invalid(format!(
-            "{name:?} cannot be the name of a set: at most {MAX_NAME} lower-case letters, digits and '-', with a letter or digit at both ends"
+            "invalid set name {name:?}: use at most {MAX_NAME} lower-case letters, digits and '-', and start and end with a letter or digit"
         )))
     } else {
         Ok(())
@@ -129,7 +129,7 @@ fn check_namespace(namespace: &str) -> Result<(), DataError> {
         Ok(())
     } else {
         Err(DataError::Invalid(format!(
-            "{namespace:?} cannot be a namespace"
+            "invalid namespace name {namespace:?}"
         )))
     }
 }

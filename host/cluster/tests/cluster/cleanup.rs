@@ -54,7 +54,7 @@ async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects
         .unwrap();
     let maps = test.cluster.kind("v1", "ConfigMap").await.unwrap();
     test.cluster
-        .create(&maps, "ns-0", &configmap("ns-0", "nobodys"))
+        .create(&maps, "ns-0", &configmap("ns-0", "no-run"))
         .await
         .unwrap();
     session.objects()
@@ -63,7 +63,7 @@ async fn fill(test: &TestCluster) -> kperf_cluster::session::cleanup::RunObjects
 async fn assert_only_others_left(test: &TestCluster) {
     assert_eq!(
         test.names("v1", "ConfigMap").await,
-        ["cm-0", "nobodys", "of-other-run", "x"]
+        ["cm-0", "no-run", "of-other-run", "x"]
     );
     let namespaces = test.names("v1", "Namespace").await;
     assert!(
@@ -232,13 +232,13 @@ async fn runs_are_listed() {
 async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
     let test = TestCluster::start_plain().await;
     let namespaces = test.cluster.kind("v1", "Namespace").await.unwrap();
-    let leaving = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "leaving"}});
+    let leaving = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "doomed"}});
     test.cluster
         .create(&namespaces, "", &leaving)
         .await
         .unwrap();
     let jobs = test.cluster.kind("batch/v1", "Job").await.unwrap();
-    for namespace in ["leaving", "ns-0"] {
+    for namespace in ["doomed", "ns-0"] {
         let labels = json!({OUTER_RUN_LABEL: "r1", RUN_LABEL: format!("of-{namespace}")});
         let job = json!({
             "apiVersion": "batch/v1", "kind": "Job",
@@ -260,13 +260,13 @@ async fn a_runner_group_that_goes_with_its_namespace_meanwhile_is_none() {
     let delete = async {
         let listed = held.recv().await.unwrap();
         test.cluster
-            .delete(&namespaces, "", "leaving", &Default::default())
+            .delete(&namespaces, "", "doomed", &Default::default())
             .await
             .unwrap();
         while test
             .names("v1", "Namespace")
             .await
-            .contains(&"leaving".to_owned())
+            .contains(&"doomed".to_owned())
         {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -342,7 +342,7 @@ async fn what_may_not_be_listed_outside_is_an_error() {
     })
     .await;
     let report = clean(&cluster, &run(), Some(&session.objects()), LONG, |_| {}).await;
-    assert_eq!(report.errors, ["secrets: not for you"]);
+    assert_eq!(report.errors, ["secrets: forbidden by the test proxy"]);
     assert!(!report.is_complete());
 }
 

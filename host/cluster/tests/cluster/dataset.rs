@@ -151,13 +151,13 @@ async fn a_namespace_that_was_made_for_nothing_goes_again() {
         (
             "cm-x-0",
             "empty",
-            "namespace empty, made for them, is removed again",
+            "the newly created namespace empty was removed",
             false,
         ),
         (
             "cm-x-1",
             "half",
-            "1 are done in namespace half, which is new and stays",
+            "stopped after 1 object (the newly created namespace half was not removed)",
             true,
         ),
     ] {
@@ -213,7 +213,9 @@ async fn a_new_namespace_that_somebody_else_uses_stays() {
     let (added, ()) = tokio::join!(add(&cluster, &spec), others);
     let error = added.unwrap_err().to_string();
     assert!(
-        error.contains("0 are done in namespace shared, which is new and stays"),
+        error.contains(
+            "stopped after 0 objects (the newly created namespace shared was not removed)"
+        ),
         "{error}"
     );
     assert!(is_there(&test.cluster, "shared").await);

@@ -2,7 +2,7 @@
 #![allow(
     clippy::unwrap_used,
     clippy::panic,
-    reason = "the whole crate is tests; clippy's exemption sees only functions marked as such"
+    reason = "the whole crate is test code, but clippy only exempts functions marked as tests"
 )]
 
 mod api;

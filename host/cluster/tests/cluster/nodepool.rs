@@ -263,7 +263,7 @@ async fn another_shape_and_foreign_names_are_refused() {
     let error = add(cluster, &spec("a", 3)).await.unwrap_err();
     assert_eq!(
         error.to_string(),
-        "nodepool a already exists, with nodes=2 (not 3); give it the same shape, or delete it first (`vc nodepool delete a`)"
+        "nodepool a already exists with nodes=2 (not 3); use the same settings, or delete it first (`vc nodepool delete a`)"
     );
     // The seeded nodes have the names that a pool named `node` would use.
     let error = add(cluster, &spec("node", 2)).await.unwrap_err();
@@ -551,7 +551,9 @@ async fn nodes_that_hang_on_a_finalizer_do_not_keep_it_for_ever() {
         nodepool::add(cluster, &a, &short, &stop, &|_| {}).await
     };
     let ended = tokio::time::timeout(Duration::from_secs(30), adding).await;
-    let error = ended.expect("it hears its timeout").unwrap_err();
+    let error = ended
+        .expect("add must respect its own timeout")
+        .unwrap_err();
     let said = error.to_string();
     assert!(matches!(error, PoolError::NotReady { .. }), "{said}");
     assert!(said.contains("a-1"), "{said}");

@@ -69,7 +69,7 @@ async fn serve(
     let line = head.lines().next().unwrap_or_default();
     let asked = line.strip_suffix(" HTTP/1.1").unwrap_or(line);
     let hold = match judge(asked) {
-        Verdict::Forbid => return forbid(&mut client, "not for you").await,
+        Verdict::Forbid => return forbid(&mut client, "forbidden by the test proxy").await,
         Verdict::ForbidSince(why) => return forbid(&mut client, why).await,
         Verdict::Lose => return Ok(()),
         Verdict::Pass => None,

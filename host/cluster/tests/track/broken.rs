@@ -189,7 +189,7 @@ async fn garbage_is_counted_and_left_behind() {
         (2, 2, 1, 1)
     );
     assert_eq!(server.watched_from(), ["1", "5"]);
-    assert!(counts.last_failure.unwrap().contains("no event"));
+    assert!(counts.last_failure.unwrap().contains("invalid event"));
 }
 
 #[tokio::test]
@@ -217,7 +217,7 @@ async fn only_a_watch_whose_bookmarks_stay_away_is_dead() {
     second.send(event("ADDED", "a", 5, "ready"));
     let counts = tracker.wait(READY, 1, soon()).await.unwrap().counts;
     assert!(counts.reconnects >= 1 && counts.relists == 0, "{counts:?}");
-    assert!(counts.last_failure.unwrap().contains("silent"));
+    assert!(counts.last_failure.unwrap().contains("received no data"));
     // The event may have happened during the gap.
     assert!(tracker.objects(0..1)[0].stamps[READY].unwrap().resumed);
 

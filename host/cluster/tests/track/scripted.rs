@@ -188,7 +188,7 @@ async fn serve(mut stream: TcpStream, script: Arc<Mutex<Script>>) {
             if target.ends_with("?limit=1") {
                 match script.newest {
                     Some(newest) => Reply::Whole(200, page(&[], newest, "")),
-                    None => Reply::Whole(500, "it is not told".into()),
+                    None => Reply::Whole(500, "no current resource version was scripted".into()),
                 }
             } else if target.contains("watch=true") {
                 script.watches.pop_front().unwrap_or_else(|| {

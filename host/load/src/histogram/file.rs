@@ -35,7 +35,7 @@ pub fn encode(histogram: &TimeHistogram) -> Vec<u8> {
         .and_then(|()| zlib.finish().map(drop))
     {
         // Writing into memory cannot fail.
-        tracing::error!(%error, "histogram not encoded");
+        tracing::error!(%error, "cannot encode histogram");
         return Vec::new();
     }
     let packed = (whole.len() - 8) as u32;
@@ -75,7 +75,7 @@ fn put_zig_zag(bytes: &mut Vec<u8>, value: i64) {
 }
 
 #[derive(Debug, thiserror::Error)]
-#[error("not a histogram in HdrHistogram V2 form: {0}")]
+#[error("invalid HdrHistogram V2 data: {0}")]
 pub struct DecodeError(String);
 
 /// Decodes any HdrHistogram V2, compressed or not.
@@ -98,7 +98,7 @@ pub fn decode(bytes: &[u8]) -> Result<TimeHistogram, DecodeError> {
 /// Decodes the output of [`encode`]. Rejects histograms with other bounds, because their values would have to be
 /// rounded.
 pub fn decode_ours(bytes: &[u8]) -> Result<TimeHistogram, String> {
-    let damaged = || "the histogram is cut or damaged".to_owned();
+    let damaged = || "the histogram is truncated or corrupt".to_owned();
     let (head, packed) = bytes.split_first_chunk::<8>().ok_or_else(damaged)?;
     let length = (packed.len() as u32).to_be_bytes();
     if *head != *[V2_DEFLATE.to_be_bytes(), length].as_flattened() {
@@ -122,7 +122,7 @@ pub fn decode_ours(bytes: &[u8]) -> Result<TimeHistogram, String> {
 /// the sum of the counts. `entries` needs one more slot than the histogram has buckets.
 fn read_counts(unpacked: &[u8], room: &mut [(u32, u64)]) -> Result<(usize, u64), String> {
     let buckets = u64::from(BUCKETS);
-    let damaged = || "the histogram is cut or damaged".to_owned();
+    let damaged = || "the histogram is truncated or corrupt".to_owned();
     let (header, counts) = unpacked
         .split_first_chunk::<HEADER_BYTES>()
         .ok_or_else(damaged)?;
@@ -138,8 +138,8 @@ fn read_counts(unpacked: &[u8], room: &mut [(u32, u64)]) -> Result<(usize, u64),
     }
     if (lowest, highest, digits) != (LOWEST_NS, HIGHEST_NS, u32::from(DIGITS)) {
         return Err(format!(
-            "the histogram holds {lowest} to {highest} ns with {digits} digits; only those of \
-             {LOWEST_NS} to {HIGHEST_NS} ns with {DIGITS} digits merge without loss"
+            "the histogram covers {lowest} to {highest} ns with {digits} significant digits; a lossless merge requires \
+             {LOWEST_NS} to {HIGHEST_NS} ns with {DIGITS} digits"
         ));
     }
     let (mut found, mut bucket, mut sum) = (0_usize, 0_u64, 0_u64);

@@ -139,7 +139,10 @@ fn hostile_bytes_are_an_error() {
     for cut in 0..file.len() {
         // Truncated input is rejected, unless only bytes after the last count are missing.
         let read = decode(&file[..cut]);
-        assert!(read.is_err() || read.unwrap() == whole, "cut at {cut}");
+        assert!(
+            read.is_err() || read.unwrap() == whole,
+            "truncated at {cut}"
+        );
     }
     for bytes in [&b""[..], b"%%%", b"\0\0\0", b"\x1c\x84\x93\x14\0\0\0\0"] {
         assert!(decode(bytes).is_err(), "{bytes:?}");

@@ -182,7 +182,8 @@ impl Lateness {
             severity,
             code: "send-lag",
             message: format!(
-                "requests were sent late: p99 {:.1} ms after they were due; the machine that sends them is too busy: free a core of it for each shard, or lower the rate",
+                "requests were sent late (send lag p99 {:.1} ms) because the load generator's machine is too busy; free one CPU \
+                 core per thread, or lower the rate",
                 self.p99.as_secs_f64() * 1e3
             ),
         })
@@ -227,7 +228,8 @@ fn check_cpu(
                 },
                 code: "shard-cpu",
                 message: format!(
-                    "shard {} used {:.0} % of a core, and waited for one for {:.0} % of the time: the client may have been the limit; use more shards if there are free cores, more machines, or less load",
+                    "load generator thread {} used {:.0}% of a core and waited for a CPU {:.0}% of the time, so it may have been \
+                     the bottleneck; raise --shards if cores are free, add machines, or reduce the load",
                     shard.shard,
                     used * 100.0,
                     missed * 100.0
@@ -263,7 +265,8 @@ fn check_clients(shards: &[ShardReport], findings: &mut Vec<Finding>) {
         severity: Severity::Note,
         code: "clients-busy",
         message: format!(
-            "requests waited up to {longest:.1?} because all clients were busy: the wait is in the response time, but the server saw fewer requests at once than were due; add clients if it should see them all"
+            "requests waited up to {longest:.1?} because all clients were busy; the wait counts as response time, but the \
+             server saw less concurrency than scheduled; add clients to apply the full load"
         ),
     });
 }
@@ -294,7 +297,8 @@ fn check_feed(result: &PhaseResult, findings: &mut Vec<Finding>) {
             severity,
             code: "feed-starved",
             message: format!(
-                "{starved} times a request was due and the generator had none ready ({:.1} % of requests): the generator is too slow or waits for outcomes; use {or_shards}a faster generator",
+                "the generator plugin had no request ready for {starved} of the scheduled requests ({:.1}%) because it is too \
+                 slow or waits for outcomes; use {or_shards}a faster generator",
                 share * 100.0
             ),
         });
@@ -311,7 +315,7 @@ fn check_dropped(
         findings.push(Finding {
             severity: Severity::Note,
             code: "closed-loop",
-            message: "closed loop: a slow server slows the load down with it, and its waiting is not in the numbers; set a rate to measure response time".to_owned(),
+            message: "closed loop: latency is subject to coordinated omission; set a rate for open-loop load".to_owned(),
         });
         return;
     }
@@ -324,17 +328,17 @@ fn check_dropped(
     };
     if let Some(severity) = severity {
         let why = if has_failed_dials(result) {
-            "the server could not be reached for a time, as the errors say, or all clients were busy"
+            "the server was temporarily unreachable (see the errors), or all clients were busy"
         } else if lacks_streams {
             "clients were waiting for HTTP/2 streams; raise --conns, or lower the rate"
         } else {
-            "all clients were busy; add clients, or lower the rate to what the server takes"
+            "all clients were busy; add clients, or lower the rate to the server's capacity"
         };
         findings.push(Finding {
             severity,
             code: "dropped",
             message: format!(
-                "{dropped} arrivals ({:.1} %) were never sent: {why}",
+                "{dropped} of the scheduled requests ({:.1}%) were never sent: {why}",
                 share * 100.0
             ),
         });
@@ -373,7 +377,7 @@ fn check_rate(result: &PhaseResult, plan: &PhasePlan, findings: &mut Vec<Finding
             severity: Severity::Warning,
             code: "rate-missed",
             message: format!(
-                "{sent} of {:.0} requests were sent: the generator ended early or could not follow the rate",
+                "only {sent} of {:.0} requests were sent: the generator plugin finished early or could not sustain the rate",
                 asked.min(total)
             ),
         });
@@ -388,7 +392,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
             severity: Severity::Note,
             code: "interrupted",
             message:
-                "the phase was stopped before its end; the numbers cover what was sent until then"
+                "the phase was interrupted; the metrics cover only the requests sent until then"
                     .to_owned(),
         }),
         Ended::Failed(error) => findings.push(Finding {
@@ -403,7 +407,7 @@ fn check_end(result: &PhaseResult, findings: &mut Vec<Finding>) {
             severity: Severity::Error,
             code: "no-success",
             message: format!(
-                "none of {sent} requests succeeded, so no latency was measured; the errors of each series say why"
+                "no request succeeded ({sent} sent), so no latency was measured; see the errors of each series"
             ),
         });
     }
@@ -415,13 +419,14 @@ fn check_answers(result: &PhaseResult, findings: &mut Vec<Finding>) {
         // An interrupt shortens the drain period regardless of `--drain`, so do not suggest that flag.
         let advice = match result.ended {
             Ended::Interrupted => "",
-            _ => "; --drain waits longer",
+            _ => "; raise --drain to wait longer",
         };
         findings.push(Finding {
             severity: Severity::Note,
             code: "given-up",
             message: format!(
-                "{given_up} requests had no answer when the load was over, and were given up: they count as failures, and in the response times with as long as they were waited for{advice}"
+                "requests still in flight at the end of the load were abandoned ({given_up} in total); they count as failures, \
+                 with the time waited as their response time{advice}"
             ),
         });
     }

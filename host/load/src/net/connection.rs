@@ -277,7 +277,7 @@ impl Connection {
 async fn drive_http2(connection: Rc<Connection>, socket: Rc<Http2Socket>, mut stream: ByteStream) {
     let tell = || connection.tell(&socket);
     let lost = poll_fn(|cx| socket.poll(&mut stream, cx, &tell)).await;
-    tracing::debug!(%lost, "connection over");
+    tracing::debug!(%lost, "connection closed");
 }
 
 async fn drive_http1(connection: Rc<Connection>, socket: Rc<Http1Socket>, driver: Driver) {

@@ -83,7 +83,7 @@ impl Dialer {
             Err(_) => Err(ConnectError::new(
                 address,
                 stage,
-                format!("no answer within {:?}", self.timeout),
+                format!("timed out after {:?}", self.timeout),
                 Lost::Timeout(stage),
             )),
         }
@@ -157,7 +157,7 @@ impl Dialer {
         let mut last = ConnectError::new(
             url,
             Stage::Resolve,
-            "the name has no address",
+            "the host name resolved to no addresses",
             Lost::Refused(Stage::Resolve),
         );
         let end = started + self.timeout;
@@ -175,7 +175,7 @@ impl Dialer {
                 Err(error) => {
                     let (message, lost) = match error.kind() {
                         io::ErrorKind::TimedOut => (
-                            format!("no answer within {share:?}"),
+                            format!("timed out after {share:?}"),
                             Lost::Timeout(Stage::Dial),
                         ),
                         _ if is_out_of_files(&error) => {
@@ -200,13 +200,13 @@ impl Dialer {
             if error.to_string().contains("NoApplicationProtocol") {
                 let lost = Lost::Refused(Stage::Tls);
                 ConnectError::new(address, Stage::Tls, &error, lost)
-                    .hint("the server offers no common protocol; try --disable-http2")
+                    .hint("the server supports none of the offered protocols; try --disable-http2")
             } else {
                 ConnectError::new(address, Stage::Tls, &error, Lost::from(&error))
             }
         })?;
         if self.protocol == Protocol::Http2 && protocol != Some(b"h2") {
-            let why = "the server did not agree on HTTP/2 (ALPN h2)";
+            let why = "the server did not negotiate HTTP/2 (ALPN h2)";
             let lost = Lost::Refused(Stage::Tls);
             return Err(ConnectError::new(address, Stage::Tls, why, lost)
                 .hint("use --disable-http2 for this server"));
@@ -227,7 +227,8 @@ fn is_out_of_files(error: &io::Error) -> bool {
 fn too_many_files(error: &io::Error) -> String {
     match getrlimit(Resource::RLIMIT_NOFILE) {
         Ok((soft, _)) => format!(
-            "{error}: each connection is one, and this process may have {soft} open; use fewer connections, or raise the limit (`ulimit -Hn`)"
+            "{error}: each connection needs a file descriptor, and this process is limited to {soft}; use fewer connections, \
+             or raise the limit (`ulimit -Hn`)"
         ),
         Err(_) => error.to_string(),
     }

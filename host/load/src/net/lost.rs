@@ -35,21 +35,21 @@ impl fmt::Display for Stage {
 #[derive(Clone, Debug, thiserror::Error)]
 pub(crate) enum Lost {
     /// The server closed the connection after a GOAWAY.
-    #[error("the server said goodbye: {} {:?}", .0.code, .0.debug)]
+    #[error("the server sent GOAWAY: {} {:?}", .0.code, .0.debug)]
     GoAway(GoAway),
     /// The server closed the connection without a GOAWAY.
     #[error("the server closed the connection")]
     Closed,
     #[error("{1}")]
     Io(io::ErrorKind, String),
-    #[error("the server broke HTTP/2's rules: {0}")]
+    #[error("HTTP/2 protocol violation by the server: {0}")]
     Violation(Violation),
     /// This stage took longer than the connect timeout.
-    #[error("no answer in time: {0}")]
+    #[error("timed out at stage {0}")]
     Timeout(Stage),
     /// This stage failed without an I/O error: no address was found, the proxy rejected the tunnel, or there is no
     /// common protocol.
-    #[error("refused: {0}")]
+    #[error("rejected at stage {0}")]
     Refused(Stage),
     #[error("{0}")]
     Other(String),
@@ -82,11 +82,13 @@ impl ConnectError {
         lost: Lost,
     ) -> Self {
         let hint = match stage {
-            Stage::Resolve => "check the host name in the server URL, or give an address",
-            Stage::Dial => "check that the server is up and that address and port are right",
+            Stage::Resolve => "check the host name in the server URL, or use an IP address",
+            Stage::Dial => {
+                "check that the server is running and that the address and port are correct"
+            }
             Stage::Proxy => "check the proxy URL and its credentials",
             Stage::Tls => "check the server's certificate, the CA and the client certificate",
-            Stage::Http2 => "check that the server speaks HTTP/2, or use --disable-http2",
+            Stage::Http2 => "check that the server supports HTTP/2, or use --disable-http2",
         };
         Self {
             address: address.to_string(),

@@ -48,11 +48,15 @@ impl Pool {
         let origin = Origin {
             scheme,
             authority: Authority::try_from(authority.as_str())
-                .map_err(|error| invalid(format!("{authority:?} is no host: {error}")))?,
+                .map_err(|error| invalid(format!("invalid host {authority:?}: {error}")))?,
         };
         if !target.path_prefix.is_empty() {
-            PathAndQuery::try_from(target.path_prefix.as_str())
-                .map_err(|error| invalid(format!("{:?}: {error}", target.path_prefix)))?;
+            PathAndQuery::try_from(target.path_prefix.as_str()).map_err(|error| {
+                invalid(format!(
+                    "invalid path prefix {:?}: {error}",
+                    target.path_prefix
+                ))
+            })?;
         }
         let pool = Self {
             dialer: Rc::new(Dialer::new(target, config)),
@@ -85,7 +89,7 @@ impl Pool {
                     took.push(time);
                 }
                 Some(Err(error)) => {
-                    let why = format!("a dial ended in a panic: {error}");
+                    let why = format!("a dial task panicked: {error}");
                     return Err(ConnectError::other(self.target().url(), Stage::Dial, why));
                 }
             }

@@ -70,7 +70,7 @@ async fn connect(
     // Read byte by byte, because the bytes after the headers belong to the TLS layer.
     while !answer.ends_with(b"\r\n\r\n") {
         if answer.len() >= MAX_ANSWER_BYTES {
-            return refused("the proxy's answer has no end");
+            return refused("the proxy's response headers are too large");
         }
         answer.push(stream.read_u8().await?);
     }
@@ -85,7 +85,7 @@ async fn connect(
     if is_http && words.next().is_some_and(is_good) {
         Ok(())
     } else {
-        refused(format!("the proxy answered {line:?}"))
+        refused(format!("the proxy responded with {line:?}"))
     }
 }
 
@@ -120,11 +120,13 @@ async fn socks5(
             let mut answer = [0; 2];
             stream.read_exact(&mut answer).await?;
             if answer[1] != 0 {
-                return refused("does not accept user name and password");
+                return refused("rejected the user name and password");
             }
         }
-        ([VERSION, _], _) => return refused("wants other credentials than the URL has"),
-        _ => return refused("does not speak SOCKS5"),
+        ([VERSION, _], _) => {
+            return refused("requires credentials that the proxy URL does not provide");
+        }
+        _ => return refused("does not support SOCKS5"),
     }
     let mut request = vec![VERSION, 1, 0];
     match host.parse::<IpAddr>() {
@@ -147,10 +149,10 @@ async fn socks5(
     stream.read_exact(&mut head).await?;
     let why = match head[1] {
         0 => "",
-        2 => "does not allow this server",
+        2 => "does not allow connections to this server",
         3 | 4 => "cannot reach the server",
-        5 => "was refused by the server",
-        _ => "did not connect",
+        5 => "reported that the server refused the connection",
+        _ => "failed to connect to the server",
     };
     if !why.is_empty() {
         return refused(why);
@@ -171,7 +173,7 @@ fn push_counted(message: &mut Vec<u8>, bytes: &[u8]) -> io::Result<()> {
     let length = u8::try_from(bytes.len()).map_err(|_| {
         io::Error::new(
             io::ErrorKind::InvalidInput,
-            "a SOCKS5 proxy takes names and passwords of at most 255 bytes",
+            "SOCKS5 host names, user names and passwords are limited to 255 bytes",
         )
     })?;
     message.push(length);

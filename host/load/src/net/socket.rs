@@ -144,7 +144,7 @@ mod kernel {
         match setsockopt(stream, ReceiveTimestampns, &true) {
             Ok(()) => nix::cmsg_space!(TimeSpec),
             Err(error) => {
-                tracing::debug!(%error, "no receive time stamps from the kernel");
+                tracing::debug!(%error, "kernel receive timestamps are not available");
                 Vec::new()
             }
         }

@@ -112,7 +112,7 @@ impl ByteStream {
             }
             // Without `close_notify`, an HTTP/1.1 body that ends with the connection may be truncated.
             Poll::Ready(Ok(0)) if self.tls.as_ref().is_some_and(|tls| !tls.is_handshaking()) => {
-                let why = "the server closed the connection without ending TLS";
+                let why = "the server closed the connection without a TLS close_notify";
                 Poll::Ready(Err(io::Error::new(io::ErrorKind::UnexpectedEof, why)))
             }
             _ => received,

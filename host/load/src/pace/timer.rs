@@ -20,13 +20,13 @@ pub struct Timer {
 
 impl Timer {
     /// Must be called on the runtime that runs the waiting task.
-    #[allow(clippy::new_without_default, reason = "it needs a runtime around it")]
+    #[allow(clippy::new_without_default, reason = "requires a Tokio runtime")]
     #[must_use]
     pub fn new() -> Self {
         Self {
             fine: system::Fine::new()
                 .inspect_err(
-                    |error| tracing::warn!(%error, "no fine timer; pacing falls back to 1 ms"),
+                    |error| tracing::warn!(%error, "no high-resolution timer is available; the rate limiter falls back to 1 ms resolution"),
                 )
                 .ok(),
         }

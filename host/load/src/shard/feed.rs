@@ -346,9 +346,11 @@ impl Feed {
         let times = guarded(|| self.source.schedule(MAX_LIMIT))?;
         let message = if times.len() > MAX_LIMIT as usize {
             let count = times.len();
-            format!("{count} arrival times came, but at most {MAX_LIMIT} were asked for")
+            format!(
+                "the generator returned {count} arrival times, but at most {MAX_LIMIT} were requested"
+            )
         } else if !replay.extend(&times) {
-            "arrival times must ascend over all calls of schedule".to_owned()
+            "arrival times must be in ascending order across all calls to schedule".to_owned()
         } else {
             return Ok(!times.is_empty());
         };
@@ -380,7 +382,7 @@ pub(crate) fn guarded<T>(call: impl FnOnce() -> Result<T, SourceError>) -> Resul
             .unwrap_or_default();
         Err(SourceError {
             code: "panic".to_owned(),
-            message: format!("the source of requests panicked: {text}"),
+            message: format!("the request source panicked: {text}"),
         })
     })
 }

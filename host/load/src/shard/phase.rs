@@ -125,7 +125,7 @@ pub(super) fn call<T: Default>(phase: &RefCell<Phase>, work: impl FnOnce(&mut Ph
         phase.lifecycle.has_panicked = true;
         phase.fail(SourceError {
             code: "internal".to_owned(),
-            message: "a client ended in a panic, which is a fault of kperf-host".to_owned(),
+            message: "a load generator client panicked, which is a bug in kperf-host".to_owned(),
         });
         T::default()
     })

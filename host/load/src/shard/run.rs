@@ -112,7 +112,7 @@ pub(crate) fn spawn(
         .name(format!("kperf-shard-{shard}"))
         .spawn(move || {
             if catch_unwind(AssertUnwindSafe(|| serve(shard, commands))).is_err() {
-                tracing::error!(shard, "shard ended in a panic");
+                tracing::error!(shard, "shard thread panicked");
             }
         })
 }
@@ -125,7 +125,7 @@ fn serve(shard: u32, commands: mpsc::UnboundedReceiver<Command>) {
         .build_local(LocalOptions::default());
     match runtime {
         Ok(runtime) => runtime.block_on(obey(commands)),
-        Err(error) => tracing::error!(shard, %error, "no runtime"),
+        Err(error) => tracing::error!(shard, %error, "cannot create the shard's runtime"),
     }
 }
 

@@ -59,7 +59,9 @@ impl Templates {
     /// Validates the templates, and assigns an index to each distinct series name.
     pub(crate) fn new(templates: &[Template], path_prefix: &str) -> Result<Self, SourceError> {
         if templates.is_empty() {
-            return Err(malformed("the source has no templates".to_owned()));
+            return Err(malformed(
+                "the generator provides no request templates".to_owned(),
+            ));
         }
         let mut names: Vec<Arc<str>> = Vec::new();
         let mut known = HashMap::<&str, usize>::new();
@@ -169,13 +171,13 @@ fn check(index: usize, template: &Template) -> Result<Pointers, SourceError> {
     };
     if let Some(name) = template.headers.keys().find(|name| refused(name)) {
         return Err(malformed(format!(
-            "template {index} ({:?}) sets the header {name}, which belongs to the connection; leave it out",
+            "template {index} ({:?}) sets the connection-specific header {name}; remove the header",
             template.series
         )));
     }
     if template.capture.len() > MAX_POINTERS {
         return Err(malformed(format!(
-            "template {index} captures {} values; at most {MAX_POINTERS} can be",
+            "template {index} captures {} values, which exceeds the limit of {MAX_POINTERS}",
             template.capture.len()
         )));
     }
@@ -205,6 +207,8 @@ pub(crate) fn prefixed(prefix: &str, path: &PathAndQuery) -> Result<PathAndQuery
     let whole = [prefix, path.as_str()].concat();
     PathAndQuery::from_maybe_shared(Bytes::from(whole)).map_err(|error| SourceError {
         code: "malformed-path".to_owned(),
-        message: format!("the path {path} under the server's {prefix} is none: {error}"),
+        message: format!(
+            "invalid request path {path} under the server's path prefix {prefix}: {error}"
+        ),
     })
 }

@@ -41,7 +41,7 @@ fn compressed_bodies_are_counted_as_they_come_and_as_they_were() {
             http1,
             ..Options::default()
         };
-        let (source, heard) = heard(capturing("/packed", &["/metadata/continue"]));
+        let (source, heard) = heard(capturing("/gzip", &["/metadata/continue"]));
         let (result, _) = run_with(options, 1, &plan(50, 5), &source);
         assert_all_good(&result, 50);
         let series = &result.series[0];
@@ -58,7 +58,7 @@ fn compressed_bodies_are_counted_as_they_come_and_as_they_were() {
         }
 
         let plain = |config: &mut EngineConfig| config.gzip = false;
-        let source = repeat(vec![template("/packed")]);
+        let source = repeat(vec![template("/gzip")]);
         let (result, _) = run_changed(options, 1, plain, &plan(50, 5), &source);
         assert_all_good(&result, 50);
         let series = &result.series[0];
@@ -69,7 +69,7 @@ fn compressed_bodies_are_counted_as_they_come_and_as_they_were() {
 
 #[test]
 fn a_compressed_watch_is_understood() {
-    let mut watch = template("/watch-packed");
+    let mut watch = template("/watch-gzip");
     watch.kind = ExchangeKind::WatchList;
     let (result, _) = run_with(Options::default(), 1, &plan(5, 1), &repeat(vec![watch]));
     assert_all_good(&result, 5);
@@ -93,7 +93,7 @@ fn captures_take_little_memory() {
     let grown = peak_mebibytes() - before;
     assert_all_good(&result, 600);
     assert!(heard.lock().unwrap()[0].arena.starts_with(br#"["next"]"#));
-    assert!(grown < 150, "{grown} MiB more");
+    assert!(grown < 150, "peak memory grew by {grown} MiB");
 }
 
 /// A captured value that is too large becomes null, so that it cannot fill the memory of a plugin.

@@ -4,7 +4,7 @@
     clippy::unwrap_used,
     clippy::expect_used,
     clippy::panic,
-    reason = "the whole crate is tests; clippy's exemption sees only functions marked as such"
+    reason = "this crate contains only tests, but clippy exempts only functions marked as tests"
 )]
 
 mod bodies;
@@ -426,7 +426,7 @@ fn the_first_request_of_a_phase_leaves_at_its_time() {
             _ => {}
         }
     }
-    assert!(in_time >= late, "{in_time} in time, {late} late");
+    assert!(in_time >= late, "{in_time} on time, {late} late");
 }
 
 #[test]
@@ -582,16 +582,16 @@ fn a_server_that_answers_garbage_is_told_apart_and_redialled() {
     for (answer, key) in [
         (
             &[0xff; 64][..],
-            "http2-protocol/FRAME_SIZE_ERROR: a frame of more than 16 KiB",
+            "http2-protocol/FRAME_SIZE_ERROR: frame exceeds 16 KiB",
         ),
         (
             b"HTTP/1.1 200 OK\r\n\r\n",
-            "http2-protocol/FRAME_SIZE_ERROR: a frame of more than 16 KiB",
+            "http2-protocol/FRAME_SIZE_ERROR: frame exceeds 16 KiB",
         ),
         // HEADERS on stream 1 that refer to the dynamic table, which the client has not allowed.
         (
             &[0, 0, 1, 1, 5, 0, 0, 0, 1, 0xbe],
-            "http2-protocol/COMPRESSION_ERROR: a header block that cannot be read",
+            "http2-protocol/COMPRESSION_ERROR: cannot decode the header block",
         ),
     ] {
         let mut engine = Engine::connect(answer_with(answer), config(1, Protocol::Http2)).unwrap();
@@ -611,8 +611,8 @@ fn a_truncated_body_is_no_success() {
 
 #[test]
 fn a_reset_without_error_is_success_only_after_all_that_was_announced() {
-    assert_all_good(&run("/enough", 3, 1), 3);
-    let result = run("/perhaps", 3, 1);
+    assert_all_good(&run("/reset-with-length", 3, 1), 3);
+    let result = run("/reset-without-length", 3, 1);
     assert_eq!(errors(&result), [("http2-protocol/NO_ERROR", 3)]);
 }
 
@@ -874,7 +874,10 @@ fn events_of_a_watch_are_counted_when_they_come() {
             if events > 0 || interval.index == 200 {
                 stop.stop();
             }
-            assert!(interval.index <= 200 || events == 0, "only at the end");
+            assert!(
+                interval.index <= 200 || events == 0,
+                "the event was counted only at the end"
+            );
         },
     );
     assert_eq!(events, 1);
@@ -1268,7 +1271,7 @@ fn a_failing_source_ends_the_phase_and_keeps_what_was_measured() {
                     count: 8,
                     ..Batch::default()
                 }),
-                4 => panic!("lost its mind"),
+                4 => panic!("injected panic"),
                 _ => unreachable!("not called after it failed"),
             }
         }
@@ -1280,7 +1283,7 @@ fn a_failing_source_ends_the_phase_and_keeps_what_was_measured() {
         panic!("{:?}", result.ended);
     };
     assert_eq!(error.code, "panic");
-    assert!(error.message.contains("lost its mind"));
+    assert!(error.message.contains("injected panic"));
     assert!(result.series[0].succeeded > 0);
     assert_eq!(count(&result, counter::SENT), result.series[0].succeeded);
 }

@@ -355,9 +355,9 @@ async fn answer(
                 .unwrap();
             reply(&mut respond, head, "too short".into());
         }
-        "/enough" | "/perhaps" => {
+        "/reset-with-length" | "/reset-without-length" => {
             let mut head = status(200);
-            if path == "/enough" {
+            if path == "/reset-with-length" {
                 head = head.header("content-length", "9");
             }
             let mut stream = respond
@@ -373,8 +373,8 @@ async fn answer(
                 .unwrap();
             stream.send_data(LIST.clone(), true).unwrap();
         }
-        "/packed" | "/watch-packed" => {
-            let text = if path == "/packed" {
+        "/gzip" | "/watch-gzip" => {
+            let text = if path == "/gzip" {
                 LIST.clone()
             } else {
                 format!("{{\"type\":\"ADDED\",\"object\":{{}}}}\n{BOOKMARK}\n").into()
@@ -464,7 +464,7 @@ async fn http1<S: AsyncRead + AsyncWrite + Unpin + Send + 'static>(
                     let close = "close".parse().unwrap();
                     response.headers_mut().insert("connection", close);
                 }
-                "/packed" => {
+                "/gzip" => {
                     let (encoding, body) = pack(&asked, LIST.clone());
                     let encoding = http::HeaderValue::from_static(encoding);
                     response.headers_mut().insert("content-encoding", encoding);

@@ -336,7 +336,11 @@ fn the_requests_of_a_burst_are_fetched_before_it_is_due() {
         assert_eq!(result.series[0].succeeded, requests);
         result.counters[counter::FEED_STARVED]
     };
-    assert_eq!(starved(400), 0, "the burst at the very beginning");
+    assert_eq!(
+        starved(400),
+        0,
+        "the burst at the start of the phase must be prefetched"
+    );
     // Without prefetching, a burst waits for 24 calls. A busy machine may not complete all prefetch calls in time.
     assert!((0..10).any(|_| starved(800) < 20));
 }

@@ -67,7 +67,7 @@ impl Grammar {
         let mut args = args.iter().map(String::as_str);
         while let Some(arg) = args.next() {
             if self.style == Style::Go && !line.words.is_empty() {
-                return Err(format!("`{arg}` follows the last argument"));
+                return Err(format!("unexpected `{arg}` after the positional argument"));
             }
             if !arg.starts_with('-') {
                 line.words.push(arg);
@@ -84,16 +84,14 @@ impl Grammar {
             } else if self.values.contains(name) {
                 let value = joined
                     .or_else(|| args.next())
-                    .ok_or_else(|| format!("`{arg}` has no value"))?;
+                    .ok_or_else(|| format!("option `{arg}` requires a value"))?;
                 let is_like_an_option = value.len() > 1 && value.starts_with('-');
                 if is_like_an_option && value.parse::<f64>().is_err() {
-                    return Err(format!(
-                        "`{value}`, the value of `{arg}`, looks like an option"
-                    ));
+                    return Err(format!("value `{value}` of `{arg}` looks like an option"));
                 }
                 line.values.push((name, value));
             } else {
-                return Err(format!("`{arg}` is not among the allowed options"));
+                return Err(format!("option `{arg}` is not allowed"));
             }
         }
         Ok(line)
@@ -114,15 +112,15 @@ impl Grammar {
         match self.style {
             Style::Words => Ok((arg, None)),
             Style::Go => Ok(named(option.strip_prefix('-').unwrap_or(option))),
-            Style::Letters if option.chars().count() != 1 => {
-                Err(format!("`{arg}` is not a single option; write them apart"))
-            }
+            Style::Letters if option.chars().count() != 1 => Err(format!(
+                "`{arg}` is not a single option; pass each option and value as a separate argument"
+            )),
             Style::Letters => Ok((option, None)),
             Style::Getopt => {
                 if let Some(name) = option.strip_prefix('-') {
                     // getopt_long would accept `--c` as an abbreviation of a longer name.
                     if name.split('=').next().is_none_or(|name| name.len() < 2) {
-                        return Err(format!("`{arg}` is not among the allowed options"));
+                        return Err(format!("option `{arg}` is not allowed"));
                     }
                     return Ok(named(name));
                 }

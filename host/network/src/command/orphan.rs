@@ -7,7 +7,7 @@ use std::process::Command;
 #[cfg(target_os = "linux")]
 #[allow(
     unsafe_code,
-    reason = "what runs between fork and exec is one system call"
+    reason = "only one system call runs between fork and exec"
 )]
 pub(super) fn end_with_parent(builder: &mut Command) {
     use nix::sys::{prctl, signal::Signal};

@@ -84,10 +84,10 @@ async fn what_is_killed_by_others_ends_by_itself() {
 
 #[tokio::test]
 async fn it_is_asked_to_end_first() {
-    let script = "trap 'echo asked; exit 0' TERM; echo on; while :; do sleep 0.01; done";
+    let script = "trap 'echo terminated; exit 0' TERM; echo on; while :; do sleep 0.01; done";
     let ended = run_until_stopped(script).await;
     assert!(!ended.timed_out);
-    assert_eq!(ended.stdout, b"on\nasked\n");
+    assert_eq!(ended.stdout, b"on\nterminated\n");
 }
 
 #[tokio::test]

@@ -93,17 +93,19 @@ pub(super) fn check(
     let wrong = |message: String| Err(NetworkError::Options(message));
     if options.workers < 2 {
         return wrong(format!(
-            "{} workers; a network benchmark needs at least 2",
+            "a network benchmark needs at least 2 workers, got {}",
             options.workers
         ));
     }
     if options.samples == 0 || variants.is_empty() {
-        return wrong("no samples or no variants, so there is nothing to measure".to_owned());
+        return wrong(
+            "nothing to measure: at least 1 sample and 1 variant are required".to_owned(),
+        );
     }
     let mut names: Vec<_> = variants.iter().map(|variant| &variant.name).collect();
     names.sort();
     match names.windows(2).find(|pair| pair.first() == pair.last()) {
-        Some(pair) => wrong(format!("two variants have the name {pair:?}")),
+        Some(pair) => wrong(format!("duplicate variant names: {pair:?}")),
         None => Ok(()),
     }
 }

@@ -89,7 +89,7 @@ impl Run {
                 turn.record.end(TaskState::Cancelled, Some(error));
             }
             Err(Broken::Silent(worker)) => {
-                let message = format!("{worker} did not answer in time");
+                let message = format!("{worker} did not respond in time");
                 turn.record.end(
                     TaskState::TimedOut,
                     Some(ToolError::new("timed_out", message)),
@@ -99,7 +99,7 @@ impl Run {
             }
             Err(Broken::CutShort) => {
                 let message = match self.end {
-                    RunEnd::Deadline => "the total time was over",
+                    RunEnd::Deadline => "the run exceeded its deadline",
                     RunEnd::Complete | RunEnd::Stopped => "the run was stopped",
                 };
                 turn.record.end(
@@ -148,12 +148,12 @@ impl Run {
             .roster
             .info(&key.server)
             .and_then(|info| info.host(&key.path))
-            .ok_or_else(|| failed("the server has no address of this path any more"))?
+            .ok_or_else(|| failed("the server no longer has an address on this path"))?
             .to_owned();
         let tool = self
             .variants
             .get(&key.variant)
-            .ok_or_else(|| failed("there is no such variant"))?;
+            .ok_or_else(|| failed("unknown variant"))?;
         record.server_host.clone_from(&host);
         let plan = on_its_own(tool, move |tool| tool.plan(&host)).await?;
         let limit = self
@@ -291,7 +291,7 @@ impl Run {
                         [(&key.client, turn.client), (&key.server, turn.server)]
                     {
                         if self.roster.connection(name) != Some(connection) {
-                            let message = format!("{name} was lost during the task");
+                            let message = format!("{name} disconnected during the task");
                             return Err(Broken::Lost(ToolError::new("worker_lost", message)));
                         }
                     }
@@ -327,12 +327,12 @@ impl Run {
         };
         let parsed = match self.variants.get(&record.key.variant) {
             Some(tool) => on_its_own(tool, move |tool| tool.parse(output)).await,
-            None => Err(ToolError::new("plan", "there is no such variant")),
+            None => Err(ToolError::new("plan", "unknown variant")),
         };
         match parsed {
             // A client that timed out has no valid result, even if the tool finds measurements in its output.
             Ok(_) if timed_out => {
-                let message = format!("ended at its limit of {} ms", record.limit_ms);
+                let message = format!("timed out after {} ms", record.limit_ms);
                 record.end(state, Some(ToolError::new("timed_out", message)));
             }
             Ok(readings) => {

@@ -78,12 +78,12 @@ fn an_empty_choice_says_why() {
     };
     let said = problem(|s| s.paths = vec!["pdo".to_owned()]);
     assert!(
-        said.contains("path `pdo`: there are host, pod, service"),
+        said.contains("path `pdo` (available: host, pod, service)"),
         "{said}"
     );
     let said = problem(|s| s.client_nodes = vec!["z".to_owned()]);
     assert!(
-        said.contains("client node `z`: there are a, b, c, d"),
+        said.contains("client node `z` (available: a, b, c, d)"),
         "{said}"
     );
     let said = problem(|s| {
@@ -92,7 +92,7 @@ fn an_empty_choice_says_why() {
     });
     assert!(said.contains("pairs same-node; client nodes b"), "{said}");
     assert!(
-        said.contains("the 20 ordered pairs of 5 workers are 2 same-node"),
+        said.contains("the 20 ordered pairs of 5 workers are: 2 same-node"),
         "{said}"
     );
     let said = problem(|s| {

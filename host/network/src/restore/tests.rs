@@ -9,11 +9,11 @@ fn a_run_comes_back_from_its_file() {
     let last = run.tasks.last_mut().unwrap();
     last.state = TaskState::TimedOut;
     last.readings.clear();
-    last.error = Some(ToolError::new("timed_out", "ended at its limit"));
+    last.error = Some(ToolError::new("timed_out", "timed out"));
     last.signal = "SIGTERM".to_owned();
     last.exit_code = None;
     last.clipped = true;
-    last.stderr = "words".to_owned();
+    last.stderr = "error output".to_owned();
     last.server_host = "10.0.0.2".to_owned();
     last.server_ended = "exited with 1".to_owned();
     last.started_unix_ms = Some(1_000);

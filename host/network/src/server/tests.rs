@@ -42,14 +42,14 @@ async fn what_went_wrong_is_said() {
     for (server, words) in [
         (
             shell("echo cannot bind >&2; exit 1", line(), 60_000),
-            "exited with 1: cannot bind",
+            "exited with code 1: cannot bind",
         ),
         (shell("sleep 1000", line(), 200), "not ready in time"),
         (
             shell("exec >&-; sleep 1000", line(), 200),
             "not ready in time",
         ),
-        (shell("sleep 1000", port, 60_000), "is taken"),
+        (shell("sleep 1000", port, 60_000), "is already in use"),
     ] {
         let (_keep, mut stop) = oneshot::channel();
         let error = start(&server, &mut stop).await.unwrap_err();

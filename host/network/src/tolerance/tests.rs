@@ -32,7 +32,7 @@ fn task(client: &str, server: &str, path: &str, sample: u32, value: Option<f64>)
         }
         None => record.end(
             TaskState::Failed,
-            Some(ToolError::new("connection_refused", "nobody there")),
+            Some(ToolError::new("connection_refused", "no listener")),
         ),
     }
     record
@@ -91,14 +91,23 @@ fn what_cannot_be_read_is_said() {
         ("", "`within` is missing"),
         ("pod < host", "`within` is missing"),
         ("pod within 10% host", "`of` is missing"),
-        ("pod within 10 of host", "`10` is no percentage"),
-        ("pod within x% of host", "`x` is no number"),
-        ("pod within -5% of host", "`-5` is no number"),
-        ("pod within nan% of host", "`nan` is no number"),
-        ("pod within inf% of host", "`inf` is no number"),
+        ("pod within 10 of host", "`10` is not a percentage"),
+        ("pod within x% of host", "`x` is not a non-negative number"),
+        (
+            "pod within -5% of host",
+            "`-5` is not a non-negative number",
+        ),
+        (
+            "pod within nan% of host",
+            "`nan` is not a non-negative number",
+        ),
+        (
+            "pod within inf% of host",
+            "`inf` is not a non-negative number",
+        ),
         ("pod within 10% of pod", "compared with itself"),
-        ("pod within 10% of host please", "not of this form"),
-        ("a b c within 10% of host", "not of this form"),
+        ("pod within 10% of host please", "unexpected syntax"),
+        ("a b c within 10% of host", "unexpected syntax"),
     ] {
         let error = text.parse::<Tolerance>().unwrap_err().to_string();
         assert!(error.contains(says), "{text}: {error}");
@@ -181,11 +190,11 @@ fn what_was_not_measured_never_passes() {
     };
     let pod_only = run(workers(), vec![task("a", "b", "pod", 1, Some(1.0))]);
     let said = reason(tolerance("pod within 10% of host").judge(&pod_only));
-    assert_eq!(said, "nothing was measured by host");
+    assert_eq!(said, "nothing was measured on path host");
     let said = reason(tolerance("x within 10% of y").judge(&pod_only));
     assert_eq!(
         said,
-        "nothing was measured by x, and nothing was measured by y"
+        "nothing was measured on path x, and nothing was measured on path y"
     );
     let failed = run(
         workers(),
@@ -195,7 +204,7 @@ fn what_was_not_measured_never_passes() {
         ],
     );
     let said = reason(tolerance("pod within 10% of host").judge(&failed));
-    assert_eq!(said, "by pod: connection_refused: nobody there");
+    assert_eq!(said, "path pod: connection_refused: no listener");
     let other = both_paths(&[1.0], &[1.0]);
     let said = reason(tolerance("pod jitter within 10% of host").judge(&other));
     assert!(said.contains("reports no jitter"), "{said}");
@@ -227,7 +236,7 @@ fn what_cannot_be_missed_is_not_kept() {
         let Outcome::NotMeasured { reason } = &check.outcome else {
             panic!("{check:?}");
         };
-        assert!(reason.contains("more is better"), "{reason}");
+        assert!(reason.contains("higher is better"), "{reason}");
     }
     assert!(judge("pod within 99.5% of host").passed());
     // For latencies, lower is better and there is no upper bound, so 1000 % is a valid tolerance.

@@ -5,7 +5,7 @@
     unreachable_pub,
     clippy::unwrap_used,
     clippy::expect_used,
-    reason = "for tests, each of which uses its part"
+    reason = "shared by several test crates, each of which uses a subset"
 )]
 
 use std::{
@@ -71,7 +71,7 @@ pub async fn run(
         .collect();
     let result = timeout(NOT_HANGING, orchestrator.run(scripts.variants(), stop))
         .await
-        .expect("the run hangs");
+        .expect("the run timed out");
     let mut ends = Vec::new();
     if result.is_ok() {
         for worker in workers {
@@ -149,5 +149,5 @@ pub async fn until(what: impl Fn() -> bool) {
         }
     })
     .await
-    .expect("it never came about");
+    .expect("timed out waiting for the condition");
 }

@@ -3,7 +3,7 @@
     dead_code,
     missing_docs,
     unreachable_pub,
-    reason = "each test uses its part"
+    reason = "each test crate uses a subset"
 )]
 
 use std::{path::Path, sync::Arc, time::Duration};
@@ -75,7 +75,7 @@ impl Tool for Scripts {
             .collect();
         match output.exit_code {
             Some(0) if !readings.is_empty() => Ok(readings),
-            _ if output.timed_out => Err(ToolError::new("timed_out", "ended at its limit")),
+            _ if output.timed_out => Err(ToolError::new("timed_out", "timed out")),
             _ if !output.signal.is_empty() => Err(ToolError::new("interrupted", output.signal)),
             _ => Err(ToolError::new("malformed", output.stderr)),
         }

@@ -1,6 +1,6 @@
 //! Runs an orchestrator or a worker as a separate process, for tests that kill it: `worker HOST PORT NUMBER CERTIFICATES
 //! REJOIN ALLOW…` or `orchestrator PORT CERTIFICATES DIRECTORY CLIENT-SCRIPT`.
-#![allow(missing_docs, reason = "it is part of the tests")]
+#![allow(missing_docs, reason = "test helper")]
 
 #[path = "mod.rs"]
 mod support;
@@ -50,7 +50,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             let variants = support::Scripts::client(script).variants();
             runtime.block_on(orchestrator::run(options, variants, pending()))?;
         }
-        _ => return Err("neither a worker nor an orchestrator".into()),
+        _ => return Err("expected the arguments of `worker` or `orchestrator`".into()),
     }
     Ok(())
 }

@@ -36,14 +36,14 @@ pub struct Bundle {
 #[derive(Debug, thiserror::Error)]
 pub enum BundleError {
     #[error(
-        "the load profile has {0} bytes, and {MAX_PROFILE_BYTES} fit into an object of the cluster; make it shorter"
+        "the load profile is {0} bytes, which exceeds the limit of {MAX_PROFILE_BYTES} bytes for a ConfigMap; make it shorter"
     )]
     ProfileTooLarge(usize),
     #[error("{}: {source}", .path.display())]
     File { path: PathBuf, source: io::Error },
     #[error("{}: {reason}", .path.display())]
     Plan { path: PathBuf, reason: String },
-    #[error("{file} did not arrive as it was sent: {reason}")]
+    #[error("{file} is corrupt: {reason}")]
     Damaged { file: String, reason: ParcelError },
 }
 
@@ -127,10 +127,10 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
         reason,
     };
     let plan: Plan = serde_json::from_slice(&read(&path)?)
-        .map_err(|error| bad(format!("is not the plan of a runner group: {error}")))?;
+        .map_err(|error| bad(format!("invalid runner group plan: {error}")))?;
     if plan.schema != SCHEMA {
         return Err(bad(format!(
-            "is of the format {:?}, and this is read here: {SCHEMA}; use the same version of kperf-host for both",
+            "unsupported format {:?}, expected {SCHEMA}; use the same version of kperf-host to launch the group and in its runners",
             plan.schema
         )));
     }
@@ -148,7 +148,10 @@ pub fn unpack(from: &Path, to: &Path) -> Result<Plan, BundleError> {
     write(&to.join(PROFILE_FILE), &profile)?;
     for component in &plan.components {
         if Path::new(&component.file).file_name() != Some(component.file.as_ref()) {
-            return Err(bad(format!("{:?} is no name of a file", component.file)));
+            return Err(bad(format!(
+                "invalid component file name {:?}",
+                component.file
+            )));
         }
         let mut packed = Vec::new();
         for part in 0..component.parts as usize {

@@ -58,7 +58,8 @@ pub async fn collect(
         }
         let mut batch = BTreeMap::new();
         while let Some(fetched) = fetching.join_next().await {
-            let runner = fetched.map_err(|error| StoreError::new("fetching reports", error))??;
+            let runner =
+                fetched.map_err(|error| StoreError::new("cannot fetch reports", error))??;
             batch.insert(runner.index, runner);
         }
         batch.into_values().for_each(&mut *visit);

@@ -142,13 +142,13 @@ async fn check_account(
         Err(failure) if failure.code == Code::Forbidden => Ok(()),
         Ok(_) => Ok(()),
         Err(failure) => Err(LaunchError::api(format!(
-            "looking for service account {account}"
+            "cannot get service account {account}"
         ))(failure)),
     }
 }
 
 async fn ensure_namespace(cluster: &Cluster, name: &str, stop: &Stop) -> Result<(), LaunchError> {
-    let what = || LaunchError::api(format!("creating namespace {name}"));
+    let what = || LaunchError::api(format!("cannot create namespace {name}"));
     let namespaces = patiently(stop, || cluster.kind("v1", "Namespace"))
         .await
         .map_err(what())?;
@@ -213,7 +213,7 @@ pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<Found>, Laun
     };
     let found = finding
         .await
-        .map_err(LaunchError::api("looking for runner groups"))?;
+        .map_err(LaunchError::api("cannot list runner groups"))?;
     let mut groups: Vec<Found> = found
         .iter()
         .filter_map(|metadata| {
@@ -231,7 +231,7 @@ pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<Found>, Laun
 
 impl Found {
     pub async fn plan(&self, cluster: &Cluster) -> Result<Plan, LaunchError> {
-        let what = format!("reading the plan of runner group {}", self.name);
+        let what = format!("cannot read the plan of runner group {}", self.name);
         let reading = async {
             let config_maps = cluster.kind("v1", "ConfigMap").await?;
             cluster.get(&config_maps, &self.namespace, &self.name).await
@@ -349,7 +349,7 @@ pub async fn delete_namespace(
     name: &str,
     within: Duration,
 ) -> Result<bool, LaunchError> {
-    let what = || LaunchError::api(format!("deleting namespace {name}"));
+    let what = || LaunchError::api(format!("cannot delete namespace {name}"));
     let namespaces = cluster.kind("v1", "Namespace").await.map_err(what())?;
     let namespace = match cluster.get(&namespaces, "", name).await {
         Ok(namespace) => namespace,
@@ -372,7 +372,7 @@ pub async fn delete_namespace(
         Ok(()) => {}
         // The user may not delete namespaces. Keep the namespace; the next group can reuse it.
         Err(failure) if failure.code == Code::Forbidden => {
-            tracing::warn!("namespace {name} stays: {failure}");
+            tracing::warn!("cannot delete namespace {name}, leaving it in place: {failure}");
             return Ok(false);
         }
         Err(failure) => return Err(what()(failure)),
@@ -384,8 +384,8 @@ pub async fn delete_namespace(
             Err(failure) => return Err(what()(failure)),
             Ok(_) if Instant::now() >= deadline => {
                 return Err(StoreError::new(
-                    format!("deleting namespace {name}"),
-                    format!("it is still there after {} s", within.as_secs()),
+                    format!("cannot delete namespace {name}"),
+                    format!("still terminating after {} s", within.as_secs()),
                 )
                 .into());
             }

@@ -32,16 +32,16 @@ const MARGINS: u32 = 3;
 #[derive(Debug, thiserror::Error)]
 pub enum MeetError {
     #[error(
-        "the others began {} ms ago: this runner heard of it too late, or its clock is ahead of theirs",
+        "the other runners started {} ms ago: this runner read the start time too late, or its clock is ahead of theirs",
         .0.as_millis()
     )]
     Late(Duration),
     #[error(
-        "the others begin in {} s, and starts are agreed on at most {} s ahead: this runner's clock is behind theirs",
+        "the other runners start in {} s, but a start time is at most {} s ahead: this runner's clock is behind theirs",
         .ahead.as_secs(), .margin.as_secs_f32().ceil()
     )]
     FarAhead { ahead: Duration, margin: Duration },
-    #[error("no start was agreed on within {} s", .0.as_secs())]
+    #[error("the runners did not agree on a start time within {} s", .0.as_secs())]
     NoStart(Duration),
     #[error(transparent)]
     Store(#[from] StoreError),
@@ -158,7 +158,7 @@ impl Others {
                 Ok(mail) => mail.map(|mail| mail.state),
                 // A corrupt status of one runner must not keep the others from running.
                 Err(error) if error.is_of_one => {
-                    tracing::warn!("runner {other} is taken as not ready: {error}");
+                    tracing::warn!("treating runner {other} as not ready: {error}");
                     None
                 }
                 Err(error) => return Err(error),

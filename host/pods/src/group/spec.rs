@@ -46,19 +46,19 @@ pub struct GroupSpec {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     #[error(
-        "{0:?} cannot be the name of a runner group: 1 to {MAX_NAME} lower-case letters, digits and '-', with a letter first and a letter or digit at the end"
+        "invalid runner group name {0:?}: use 1 to {MAX_NAME} lower-case letters, digits and '-', starting with a letter and ending with a letter or digit"
     )]
     Name(String),
     #[error(transparent)]
     Namespace(#[from] NamespaceError),
-    #[error("a runner group needs at least one runner; count is 0")]
+    #[error("a runner group needs at least one runner, but count is 0")]
     NoRunners,
     #[error(
-        "the grant {0} cannot be given to runners: RBAC's * would give them subresources such as exec and proxy too; name the resources"
+        "cannot grant {0} to runners: the RBAC wildcard * would include subresources such as exec and proxy; list the resources explicitly"
     )]
     Wildcard(String),
     #[error(
-        "the grant {grant} cannot be given to runners: RBAC has no rule for every subresource of {resource}; name them, \
+        "cannot grant {grant} to runners: RBAC has no rule for all subresources of {resource}; list them explicitly, \
          as in get:{resource}/status"
     )]
     EverySubresource { grant: String, resource: String },
@@ -129,7 +129,7 @@ impl FromStr for FlowControl {
         }
         if !(1..=10_000).contains(&precedence) {
             return Err(format!(
-                "the matching precedence {precedence} must be from 1 to 10000"
+                "the matching precedence must be between 1 and 10000, got {precedence}"
             ));
         }
         Ok(Self {

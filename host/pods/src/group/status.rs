@@ -97,7 +97,7 @@ pub async fn statuses(
     namespace: &str,
     group: Option<&str>,
 ) -> Result<Vec<Status>, LaunchError> {
-    let what = "asking how far runner groups are";
+    let what = "cannot get the status of runner groups";
     let selector = match group {
         Some(group) => format!("{GROUP_LABEL}={group}"),
         None => GROUP_LABEL.to_owned(),

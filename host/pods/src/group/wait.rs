@@ -104,10 +104,10 @@ async fn status(
             other => Ok(other),
         }
     });
-    let failed = LaunchError::api("asking how far a runner group is");
+    let failed = LaunchError::api("cannot get the status of the runner group");
     let found = found.await.map_err(failed)??;
     found.into_iter().next().ok_or_else(|| {
-        let why = format!("there is none of that name in {namespace}");
+        let why = format!("not found in namespace {namespace}");
         StoreError::new(format!("runner group {group}"), why).into()
     })
 }
@@ -125,7 +125,7 @@ pub(super) async fn pods(
     field_selector: &str,
 ) -> Result<Vec<Value>, LaunchError> {
     let scope = Scope::namespace(namespace).labels(format!("{GROUP_LABEL}={group}"));
-    let what = format!("looking at the pods of runner group {group}");
+    let what = format!("cannot list the pods of runner group {group}");
     list(cluster, ("v1", "Pod"), &scope.fields(field_selector), &what).await
 }
 
@@ -134,7 +134,7 @@ pub(super) async fn pods(
 async fn why_not_made(cluster: &Cluster, namespace: &str, group: &str) -> Option<String> {
     let of_job = format!("involvedObject.kind=Job,involvedObject.name={group},reason=FailedCreate");
     let scope = Scope::namespace(namespace).fields(of_job);
-    let events = list(cluster, ("v1", "Event"), &scope, "reading events").await;
+    let events = list(cluster, ("v1", "Event"), &scope, "cannot list events").await;
     newest_failure(&events.ok()?)
 }
 
@@ -146,5 +146,5 @@ pub(super) fn newest_failure(events: &[Value]) -> Option<String> {
     };
     let is_failure = |event: &&Value| event["reason"] == "FailedCreate";
     let message = text_of(&events.iter().filter(is_failure).max_by_key(time)?["message"]);
-    Some(format!("no pod can be made: FailedCreate: {message}"))
+    Some(format!("cannot create pods: FailedCreate: {message}"))
 }

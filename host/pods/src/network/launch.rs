@@ -137,7 +137,7 @@ pub async fn launch(
         biased;
         () = stop.aborted() => CleanReport {
             errors: vec![format!(
-                "the removal was given up; `kperf-host cleanup {}` deletes what is left",
+                "cleanup aborted; run `kperf-host cleanup {}` to delete the leftover objects",
                 kperf_text::flag("--run", spec.run.as_str())
             )],
             ..CleanReport::default()
@@ -177,7 +177,7 @@ async fn hand_over(
         return Ok(None);
     };
     progress(Event::HandingOver);
-    let asking = || StoreError::api("asking the orchestrator for what it has");
+    let asking = || StoreError::api("cannot collect the orchestrator's partial results");
     // After a stop, the session rejects requests, so use the cluster directly.
     let (cluster, never) = (session.cluster(), Stop::new());
     let options = DeleteOptions::default();
@@ -258,11 +258,11 @@ async fn wait(
             return Err(LaunchError::TimedOut {
                 what: "the network benchmark".to_owned(),
                 last: match silence {
-                    Some(why) => format!("the API server does not answer: {why}"),
+                    Some(why) => format!("the API server is unavailable: {why}"),
                     None if watch.message.is_empty() => {
-                        "the orchestrator has not said anything".to_owned()
+                        "the orchestrator has not reported any progress".to_owned()
                     }
-                    None => format!("the orchestrator said last: {}", watch.message),
+                    None => format!("the orchestrator's last message was: {}", watch.message),
                 },
             });
         }
@@ -322,12 +322,12 @@ impl Watch {
         let pods = session
             .list("v1", "Pod", &scope)
             .await
-            .map_err(LaunchError::api("looking at the pods"))?;
+            .map_err(LaunchError::api("cannot list the benchmark's pods"))?;
         // The final status may have arrived after it was read above and before the pods were listed, so the
         // orchestrator must be missing in two consecutive polls.
         if self.is_gone {
             return Err(LaunchError::Pods(vec![format!(
-                "{ORCHESTRATOR} is gone, and has handed over nothing"
+                "{ORCHESTRATOR} is gone and did not deliver any results"
             )]));
         }
         self.is_gone = !pods.iter().any(|pod| {

@@ -42,7 +42,7 @@ pub async fn find_nodes(
     tolerations: &[Value],
 ) -> Result<NodeChoice, LaunchError> {
     let scope = Scope::default().labels(selector);
-    let found = list(cluster, ("v1", "Node"), &scope, "looking for nodes").await?;
+    let found = list(cluster, ("v1", "Node"), &scope, "cannot list nodes").await?;
     Ok(choose(&found, tolerations))
 }
 
@@ -89,14 +89,14 @@ impl NodeChoice {
         }
         if self.left_out.len() > MAX_NAMED {
             message.push_str(&format!(
-                "; and {} more cannot",
+                "; and {} more cannot be used",
                 self.left_out.len() - MAX_NAMED
             ));
         }
         message.push_str(if selector.is_empty() {
             "; add nodes or tolerations"
         } else {
-            "; label nodes so, or choose others with --node-labels (empty means every node)"
+            "; add these labels to nodes, or select other nodes with --node-labels (empty selects all nodes)"
         });
         Err(LaunchError::Nodes(message))
     }

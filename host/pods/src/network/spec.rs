@@ -165,27 +165,27 @@ pub struct LaunchSpec {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SpecError {
     #[error(
-        "--inject cannot be used with {benchmark}: {reason}, and Istio's sidecars would not let them through; use iperf3-tcp, fortio-tcp or fortio-http, or leave --inject out"
+        "--inject cannot be used with {benchmark}: {reason}, and Istio's sidecars would block them; use iperf3-tcp, fortio-tcp or fortio-http, or omit --inject"
     )]
     InjectRefused { benchmark: String, reason: String },
     #[error(
-        "{benchmark} cannot be measured through Services: it opens ports that are chosen at run time, which no Service can list; leave `service` out of --path"
+        "{benchmark} cannot be measured through Services: it chooses its ports at run time, so a Service cannot list them; remove `service` from --path"
     )]
     ServiceNeedsPorts { benchmark: String },
     #[error(
-        "--inject cannot be used with the network of the nodes: Istio gives such pods no sidecar; leave `host` out of --path"
+        "--inject cannot be used with the host network: Istio injects no sidecar into host network pods; remove `host` from --path"
     )]
     InjectNeedsPodNetwork,
-    #[error("{0:?} is none of the paths pod, service and host")]
+    #[error("unknown path {0:?}: expected pod, service or host")]
     Path(String),
-    #[error("no path is measured; name one or more of pod, service and host")]
+    #[error("no path selected; specify one or more of pod, service and host")]
     NoPath,
     #[error(
-        "the plugin has {bytes} bytes, and a ConfigMap takes {most}; make it smaller (a release build with `strip = true`)"
+        "the plugin is {bytes} bytes, which exceeds the limit of {most} bytes for a ConfigMap; make it smaller (a release build with `strip = true`)"
     )]
     PluginTooLarge { bytes: usize, most: usize },
     #[error(
-        "{0} worker(s) cannot measure anything: at least two are needed, on two nodes or on one"
+        "a network benchmark needs at least 2 workers, on the same node or on different nodes, got {0}"
     )]
     TooFewWorkers(usize),
     #[error(transparent)]

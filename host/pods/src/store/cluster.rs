@@ -66,7 +66,7 @@ impl ClusterStore {
         match once(CLOCK_WITHIN, self.cluster.clock_ahead_ms()).await {
             Ok(asked) => asked.flatten(),
             Err(failure) => {
-                tracing::debug!("the server's clock is not known: {failure}");
+                tracing::debug!("cannot read the API server's clock: {failure}");
                 None
             }
         }
@@ -85,7 +85,7 @@ impl ClusterStore {
             .await
         };
         read.await
-            .map_err(StoreError::api(format!("reading {kind} {name}")))
+            .map_err(StoreError::api(format!("cannot read {kind} {name}")))
     }
 
     async fn get(&self, name: &str) -> Result<Value, StoreError> {
@@ -93,7 +93,7 @@ impl ClusterStore {
     }
 
     async fn patch(&self, name: &str, patch: &Value) -> Result<(), StoreError> {
-        let failed = || StoreError::api(format!("writing ConfigMap {name}"));
+        let failed = || StoreError::api(format!("cannot write ConfigMap {name}"));
         let config_maps = self.kind("v1", "ConfigMap").await.map_err(failed())?;
         let (cluster, namespace) = (&self.cluster, &self.namespace);
         let patched = patiently(&self.stop, || {
@@ -176,7 +176,7 @@ impl ClusterStore {
         };
         match once(within, proposing).await {
             Ok(proposed) => Ok(proposed.unwrap_or(Proposed::Unheard)),
-            Err(failure) => Err(StoreError::api(format!("writing ConfigMap {name}"))(
+            Err(failure) => Err(StoreError::api(format!("cannot write ConfigMap {name}"))(
                 failure,
             )),
         }
@@ -241,7 +241,7 @@ fn part(name: &str, object: &Value) -> Result<Vec<u8>, StoreError> {
     let text = object["binaryData"]["gz"].as_str().unwrap_or_default();
     STANDARD
         .decode(text)
-        .map_err(|error| StoreError::of_one(format!("reading ConfigMap {name}"), error))
+        .map_err(|error| StoreError::of_one(format!("cannot read ConfigMap {name}"), error))
 }
 
 fn parsed<T: serde::de::DeserializeOwned>(
@@ -252,7 +252,7 @@ fn parsed<T: serde::de::DeserializeOwned>(
         .as_str()
         .map(serde_json::from_str)
         .transpose()
-        .map_err(|error| StoreError::of_one(format!("reading ConfigMap {name}"), error))
+        .map_err(|error| StoreError::of_one(format!("cannot read ConfigMap {name}"), error))
 }
 
 #[cfg(test)]

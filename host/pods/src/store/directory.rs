@@ -54,7 +54,7 @@ impl DirectoryStore {
     fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, StoreError> {
         let path = self.path(name);
         let reading = |error: &dyn std::fmt::Display| {
-            StoreError::of_one(format!("reading {}", path.display()), error)
+            StoreError::of_one(format!("cannot read {}", path.display()), error)
         };
         match fs::read(&path) {
             Ok(bytes) => serde_json::from_slice(&bytes)
@@ -91,7 +91,8 @@ impl DirectoryStore {
     }
 
     pub(super) fn dead(&self) -> Result<BTreeSet<u32>, StoreError> {
-        let reading = |error| StoreError::new(format!("reading {}", self.folder.display()), error);
+        let reading =
+            |error| StoreError::new(format!("cannot read {}", self.folder.display()), error);
         let mut dead = BTreeSet::new();
         for entry in fs::read_dir(&self.folder).map_err(reading)? {
             let name = entry.map_err(reading)?.file_name();
@@ -118,7 +119,7 @@ impl DirectoryStore {
         for part in 0..parts as usize {
             let path = self.path(&report_file(runner, part));
             let bytes = fs::read(&path).map_err(|error| {
-                StoreError::of_one(format!("reading {}", path.display()), error)
+                StoreError::of_one(format!("cannot read {}", path.display()), error)
             })?;
             packed.extend(bytes);
         }
@@ -127,7 +128,7 @@ impl DirectoryStore {
 }
 
 fn writing(path: &Path, error: std::io::Error) -> StoreError {
-    StoreError::new(format!("writing {}", path.display()), error)
+    StoreError::new(format!("cannot write {}", path.display()), error)
 }
 
 fn mail_file(runner: u32) -> String {

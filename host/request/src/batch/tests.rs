@@ -23,23 +23,29 @@ fn lies_of_a_batch_are_found() {
     let cases: &[(Change, &str)] = &[
         (|_| {}, ""),
         (|batch| *batch = Batch::default(), ""),
-        (|batch| batch.tag = vec![1], "`tag` has 1 elements for 2"),
+        (
+            |batch| batch.tag = vec![1],
+            "`tag` has length 1; expected 0 or the request count (2)",
+        ),
         (
             |batch| batch.deadline_ms = vec![1; 3],
-            "`deadline-ms` has 3 elements for 2",
+            "`deadline-ms` has length 3; expected 0 or the request count (2)",
         ),
         (
             |batch| batch.headers[0].values.truncate(1),
-            "`x-a` has 1 elements for 2",
+            "`x-a` has length 1; expected 0 or the request count (2)",
         ),
         (
             |batch| batch.template = vec![0, 2],
-            "names template 2, the last one is 1",
+            "refers to template 2, but the highest index is 1",
         ),
-        (|batch| batch.arena.push(0), "has 7 bytes"),
-        (|batch| batch.arena.clear(), "has 0 bytes"),
-        (|batch| batch.body_len = vec![u32::MAX; 2], "use 8589934592"),
-        (|batch| batch.count = u32::MAX, "`template` has 2 elements"),
+        (|batch| batch.arena.push(0), "`arena` has length 7"),
+        (|batch| batch.arena.clear(), "`arena` has length 0"),
+        (
+            |batch| batch.body_len = vec![u32::MAX; 2],
+            "add up to 8589934592",
+        ),
+        (|batch| batch.count = u32::MAX, "`template` has length 2"),
     ];
     for (change, said) in cases {
         let mut batch = good();
@@ -50,13 +56,16 @@ fn lies_of_a_batch_are_found() {
             .map_or_else(String::new, |error| error.to_string());
         assert!(
             why.contains(said) && why.is_empty() == said.is_empty(),
-            "{why} lacks {said}"
+            "expected {said:?} in {why:?}"
         );
     }
     assert!(good().check_columns(0).is_err());
     assert!(good().check_limit(2).is_ok());
     let error = good().check_limit(1).unwrap_err().to_string();
-    assert!(error.contains("2 requests, at most 1"), "{error}");
+    assert!(
+        error.contains("request count 2 exceeds the requested maximum of 1"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -72,7 +81,7 @@ fn paths_are_paths() {
     assert_eq!(path("/a?b=c").unwrap().as_str(), "/a?b=c");
     for (text, said) in [
         ("a", "path of request 3, `a`, does not start"),
-        ("/a b", "path of request 3, `/a b`, is not one"),
+        ("/a b", "path of request 3, `/a b`, is invalid"),
     ] {
         let error = path(text).unwrap_err().to_string();
         assert!(error.contains(said), "{error}");

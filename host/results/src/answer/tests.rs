@@ -52,7 +52,7 @@ fn without_a_success_nothing_was_measured() {
     assert_eq!(outcome, Outcome::Inconclusive);
     assert_eq!(
         message,
-        "none of 100 requests succeeded; 100 ended in answer 404"
+        "no request succeeded (100 scheduled); 100 failed with HTTP 404"
     );
     // The result is the same if some requests were dropped.
     let mut refused = load(0, "http/401");
@@ -106,10 +106,10 @@ fn limits_are_kept_missed_or_not_judged() {
     assert_eq!(judged(std::slice::from_ref(&kept)).0, Outcome::Passed);
     let (outcome, message) = judged(&[kept.clone(), unknown.clone()]);
     assert_eq!(outcome, Outcome::Inconclusive);
-    assert!(message.ends_with("nothing was measured"), "{message}");
+    assert!(message.ends_with("no samples"), "{message}");
     let (outcome, message) = judged(&[kept, missed.clone(), missed, unknown]);
     assert_eq!(outcome, Outcome::Failed);
-    assert_eq!(message, "2 of 4 limits were missed");
+    assert_eq!(message, "2 of 4 thresholds failed");
 }
 
 #[test]
@@ -164,8 +164,8 @@ fn a_benchmark_answers_for_itself() {
         ("benchmark/failed", Outcome::Failed),
     ] {
         let mut report = load(100, "");
-        report.findings = vec![error(code, "search: 940 a second")];
-        assert_eq!(given(report), (expected, "search: 940 a second".to_owned()));
+        report.findings = vec![error(code, "search: 940 req/s")];
+        assert_eq!(given(report), (expected, "search: 940 req/s".to_owned()));
     }
 }
 

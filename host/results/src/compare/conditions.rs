@@ -76,7 +76,7 @@ pub(super) fn unlike(before: &[&Report], after: &[&Report]) -> Vec<Finding> {
             .filter_map(|(name, sides)| differs(name, sides))
             .collect();
         if !differing.is_empty() {
-            let message = format!("the runs are not alike: {}", differing.join("; "));
+            let message = format!("run conditions differ: {}", differing.join("; "));
             findings.push(Finding::with_severity(severity, code, message));
         }
     }
@@ -102,7 +102,7 @@ pub(super) fn not_in_turns(before: &[&Report], after: &[&Report]) -> Option<Find
     let is_first = |one: &[u64], other: &[u64]| one.iter().max() < other.iter().min();
     let in_blocks = is_first(&before, &after) || is_first(&after, &before);
     (in_blocks && before.len() + after.len() > 2).then(|| {
-        let message = "the runs were not made in turns: whatever else changed in between is in the difference";
+        let message = "the runs were not interleaved, so any drift in the environment is included in the difference";
         Finding::info("compare/not-in-turns", message)
     })
 }

@@ -82,7 +82,7 @@ pub fn history(reports: &[Report], tolerances: &[Tolerance]) -> History {
         let is_detail = course.last.measure != Measure::Together;
         (!course.is_worse(), is_detail, Reverse(last))
     });
-    let mut findings = runs::left_out(reports, &kept, "of the history");
+    let mut findings = runs::left_out(reports, &kept, "in the history");
     findings.extend(also_changed(&kept, &courses));
     findings.extend(gone(&known, kept.len()));
     let mut newest: Vec<&Report> = reports.iter().collect();
@@ -126,7 +126,7 @@ fn gone(known: &[Values], runs: usize) -> Option<Finding> {
     names.dedup();
     (!names.is_empty()).then(|| {
         let message = format!(
-            "the newest runs do not have these any more, so they are not judged: {}",
+            "metrics missing from the most recent runs were not evaluated: {}",
             few(names)
         );
         Finding::warning("compare/gone", message)

@@ -150,7 +150,7 @@ impl FromStr for Measure {
         let mut all = Self::ALL.into_iter();
         all.find(|measure| measure.name() == text).ok_or_else(|| {
             let names = Self::ALL.map(Self::name).join(", ");
-            format!("`{text}` is none of {names}")
+            format!("unknown measure `{text}`: expected one of {names}")
         })
     }
 }

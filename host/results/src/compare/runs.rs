@@ -75,9 +75,9 @@ pub(super) fn left_out(given: &[Report], kept: &[&Report], side: &str) -> Vec<Fi
     }
     let reasons = reasons.into_values().map(|(why, names)| {
         let message = format!(
-            "{} of {} runs {side} are left out ({}): {why}",
+            "excluded {} of {} {side} ({}): {why}",
             names.len(),
-            given.len(),
+            kperf_text::count(given.len(), "run"),
             few(names)
         );
         Finding::warning(LEFT_OUT, message)
@@ -92,12 +92,12 @@ fn reason(report: &Report) -> (&str, &str) {
     }
     match errors(report).find(|error| !is_measured(report, error)) {
         Some(found) => (&found.code, &found.message),
-        None if !has_success(report) => ("no-success", "none of its requests succeeded"),
+        None if !has_success(report) => ("no-success", "no request succeeded"),
         None if is_late(report) => (
             "late",
-            "requests were sent so late that it could change the answer: free a core for each shard, or lower the rate",
+            "the send lag is large enough to change the result; free a CPU core for each thread, or lower the rate",
         ),
-        None => ("invalid", "its numbers are no good, as it says itself"),
+        None => ("invalid", "the load generator was saturated"),
     }
 }
 

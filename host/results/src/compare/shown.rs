@@ -37,7 +37,7 @@ impl Comparison {
             let what = if has_answer {
                 self.changes()
             } else {
-                "no answer: how far runs vary takes several to see; make five on each side, in turns"
+                "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side"
                     .to_owned()
             };
             return format!("{what} ({before} {runs} before, {after} after)");
@@ -47,7 +47,7 @@ impl Comparison {
             format!("with {kept}: {}", self.changes())
         } else {
             format!(
-                "no answer: {kept} are of use, too few to tell; mend why the others are left out, and make them again"
+                "inconclusive: only {kept} are valid; fix the cause and repeat the excluded runs"
             )
         }
     }
@@ -58,7 +58,7 @@ impl Comparison {
         match worse.as_slice() {
             [] => nothing_worse(open, self.rows.len()),
             [first, more @ ..] => {
-                format!("worse: {}{}", first.changed(), and_more(more.len()))
+                format!("regression: {}{}", first.changed(), and_more(more.len()))
             }
         }
     }
@@ -106,7 +106,7 @@ pub(super) fn report(
     });
     findings.extend(open.iter().map(|row| {
         let message = format!(
-            "{} {} is not judged: {}",
+            "{} {} is not evaluated ({})",
             row.name, row.measure, row.verdict
         );
         Finding::info(NOT_MEASURED, message)
@@ -139,7 +139,7 @@ impl Row {
     /// Describes the change, for example `load p99 +12.0 %`.
     pub(super) fn changed(&self) -> String {
         let change = match self.verdict {
-            Verdict::Gone => "is gone".to_owned(),
+            Verdict::Gone => "is missing".to_owned(),
             _ => percent(self.change),
         };
         format!("{} {} {change}", self.name, self.measure)
@@ -154,9 +154,9 @@ impl Row {
         let value = |value| Amount::new(value, self.measure.unit()).to_string();
         let before = value(self.before);
         match self.verdict {
-            Verdict::Gone => Some(format!("{before} before, and nothing after")),
+            Verdict::Gone => Some(format!("{before} before, missing after")),
             Verdict::Worse => Some(format!(
-                "{before} before, {} after, which is {}",
+                "{before} before, {} after ({})",
                 value(self.after),
                 percent(self.change)
             )),
@@ -165,10 +165,7 @@ impl Row {
     }
 
     fn metrics(&self) -> Vec<Metric> {
-        let verdict = match self.verdict {
-            _ if self.is_open() => "cannot tell".to_owned(),
-            verdict => verdict.to_string(),
-        };
+        let verdict = self.verdict.as_label().to_owned();
         let of = |name: &str, value, unit: &str| Metric {
             labels: labels([
                 ("number", self.name.clone()),
@@ -198,8 +195,8 @@ impl Row {
 
 pub(super) fn nothing_worse(open: usize, all: usize) -> String {
     match open {
-        0 => "nothing is worse".to_owned(),
-        open => format!("nothing is surely worse, but {open} of {all} numbers cannot be told"),
+        0 => "no regression".to_owned(),
+        open => format!("no significant regression; {open} of {all} metrics inconclusive"),
     }
 }
 
@@ -220,17 +217,31 @@ pub fn percent(part: f64) -> String {
     }
 }
 
+impl Verdict {
+    /// The value of the `verdict` label in reports. These values are released and must not change.
+    pub(super) fn as_label(self) -> &'static str {
+        match self {
+            Self::Gone => "gone",
+            Self::Worse => "worse",
+            Self::Late | Self::CannotTell(_) => "cannot tell",
+            Self::Better => "better",
+            Self::Same => "same",
+        }
+    }
+}
+
 impl fmt::Display for Verdict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Gone => f.write_str("gone"),
-            Self::Worse => f.write_str("worse"),
-            Self::Late => f.write_str("cannot tell: requests were sent too late"),
-            Self::Better => f.write_str("better"),
-            Self::Same => f.write_str("same"),
-            Self::CannotTell(None) => f.write_str("cannot tell: runs vary too much"),
+            Self::Gone => f.write_str("missing"),
+            Self::Worse => f.write_str("regression"),
+            Self::Late => f.write_str("inconclusive: send lag too high"),
+            Self::Better => f.write_str("improvement"),
+            Self::Same => f.write_str("equivalent"),
+            Self::CannotTell(None) => f.write_str("inconclusive: variance too high"),
             Self::CannotTell(Some(runs)) => {
-                write!(f, "cannot tell: make about {runs} more on each side")
+                let runs = kperf_text::count(*runs, "more run");
+                write!(f, "inconclusive: needs about {runs} per side")
             }
         }
     }

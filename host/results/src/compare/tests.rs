@@ -81,8 +81,8 @@ fn what_is_slower_is_found_and_chance_is_not() {
             wrong += u32::from(compare(&before, &same, &[]).is_worse());
             found += u32::from(compare(&before, &slower, &[]).is_worse());
         }
-        assert!(wrong <= 8, "{wrong} of 500 were called worse by chance");
-        assert!(found >= 475, "{found} of 500 were found");
+        assert!(wrong <= 8, "{wrong} false positives in 500 comparisons");
+        assert!(found >= 475, "detected only {found} of 500 regressions");
     }
 }
 
@@ -119,7 +119,7 @@ fn with_one_run_on_each_side_nobody_can_tell() {
     assert_eq!(told.outcome(), Outcome::Inconclusive);
     assert_eq!(
         told.summary(),
-        "no answer: how far runs vary takes several to see; make five on each side, in turns (1 run before, 1 after)"
+        "inconclusive: too few runs to estimate the variance; use 5 interleaved runs on each side (1 run before, 1 after)"
     );
 }
 
@@ -171,7 +171,7 @@ fn late_sends_matter_where_they_could_change_the_answer() {
     // These runs look six times slower, but only because of the lag.
     let told = compare(&quiet, &late_and(0.010, &mut draws), &[]);
     assert_eq!(told.outcome(), Outcome::Inconclusive, "{told:#?}");
-    let says = "no answer: 5 of 5 runs before and 0 of 5 after are of use";
+    let says = "inconclusive: only 5 of 5 runs before and 0 of 5 after are valid";
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
 
@@ -181,8 +181,8 @@ fn that_runs_are_left_out_is_said_first() {
     let before = runs(5, 1, 0.020, 0.001, &mut draws);
     let mut after = runs(5, 1, 0.020, 0.001, &mut draws);
     for (left_out, says) in [
-        (2, "with 5 of 5 runs before and 3 of 5 after: nothing"),
-        (3, "no answer: 5 of 5 runs before and 2 of 5 after"),
+        (2, "with 5 of 5 runs before and 3 of 5 after: no "),
+        (3, "inconclusive: only 5 of 5 runs before and 2 of 5 after"),
     ] {
         for run in after.iter_mut().take(left_out) {
             run.ended = "interrupted".to_owned();
@@ -191,7 +191,7 @@ fn that_runs_are_left_out_is_said_first() {
         let told = compare(&before, &after, &[]);
         assert!(told.summary().starts_with(says), "{}", told.summary());
         let finding = &told.findings[0].message;
-        assert!(finding.contains("are left out (after/1, "), "{finding}");
+        assert!(finding.contains("of 5 runs after (after/1, "), "{finding}");
     }
 }
 
@@ -265,8 +265,8 @@ fn what_is_lost_is_worse_and_unlike_runs_are_findings() {
     let all = all.join("\n");
     for part in [
         "rate of a was 100 before and 200 after",
-        "1 of 2 runs after are left out (after/2): the run did not complete",
-        "new after the change, and so not compared: c",
+        "excluded 1 of 2 runs after (after/2): the run did not complete",
+        "metrics without a baseline were not compared: c",
     ] {
         assert!(all.contains(part), "{part}: {all}");
     }
@@ -362,11 +362,11 @@ fn a_history_says_since_when_and_chance_says_nothing() {
             // Runs are ordered by start time, not by input order.
             changed.reverse();
             let told = history(&changed, &[]);
-            let says = format!("worse since night-{}: all times together +", count - 4);
+            let says = format!("regression since night-{}: all times together +", count - 4);
             found += u32::from(told.summary().starts_with(&says));
         }
-        assert!(wrong <= 5, "{wrong} of 200 were called worse by chance");
-        assert!(found >= 190, "{found} of 200 were found in the right run");
+        assert!(wrong <= 5, "{wrong} false positives in 200 histories");
+        assert!(found >= 190, "located only {found} of 200 change points");
     }
 }
 
@@ -384,7 +384,7 @@ fn what_came_and_went_is_in_the_history() {
         .collect();
     assert_eq!(changes, [(20, Verdict::Worse), (26, Verdict::Better)]);
     assert_eq!(told.outcome(), Outcome::Passed);
-    let says = "nothing is worse; better since night-26: all times together -";
+    let says = "no regression; improvement since night-26: all times together -";
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
 
@@ -394,7 +394,7 @@ fn what_is_only_somewhat_better_again_is_still_worse() {
     let levels = [(0.020, 20), (0.030, 10), (0.0285, 10)];
     let levels = levels.map(|(seconds, count)| vec![seconds; count]).concat();
     let told = history(&nights(&levels, &mut draws), &[]);
-    let says = "worse since night-20: all times together +4";
+    let says = "regression since night-20: all times together +4";
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
 
@@ -405,10 +405,10 @@ fn a_load_that_the_newest_nights_do_not_have_is_gone() {
     let mut runs = nights(&[0.020; 12], &mut draws);
     runs[11].phases.truncate(1);
     let told = history(&runs, &[]).summary();
-    assert!(!told.contains("gone"), "{told}");
+    assert!(!told.contains("missing"), "{told}");
     runs[10].phases.truncate(1);
     let told = history(&runs, &[]);
-    let says = "worse since night-10: b p50 is gone and 2 more";
+    let says = "regression since night-10: b p50 is missing and 2 more";
     assert!(told.summary().starts_with(says), "{}", told.summary());
 }
 
@@ -425,11 +425,11 @@ fn a_history_without_its_newest_runs_has_no_answer() {
     runs[10].ended = "interrupted".to_owned();
     let told = history(&runs, &[]);
     assert_eq!(told.outcome(), Outcome::Inconclusive);
-    let says = "no answer: the newest runs are of no use";
+    let says = "inconclusive: the most recent runs were excluded";
     assert!(told.summary().starts_with(says), "{}", told.summary());
     assert_eq!(
         history(&runs[..3], &[]).summary(),
-        "no answer: 3 runs are of use, and a change shows in 4 or more"
+        "inconclusive: only 3 runs can be used; change point detection needs at least 4 valid runs"
     );
 }
 

@@ -25,7 +25,7 @@ fn every_cut_and_every_flipped_bit_is_an_error_or_the_same() {
     let bytes = histogram::encode(&whole);
     assert_eq!(checked(&bytes, 300), Ok(whole.clone()));
     for cut in 0..bytes.len() {
-        assert!(checked(&bytes[..cut], 300).is_err(), "cut at {cut}");
+        assert!(checked(&bytes[..cut], 300).is_err(), "truncated to {cut}");
     }
     for bit in 0..bytes.len() * 8 {
         let mut bytes = bytes.clone();
@@ -65,16 +65,22 @@ fn crafted_histograms_do_not_get_out_of_hand() {
     let smallest = [0xff; 9];
     let buckets = usize::from(BUCKETS);
     for (what, counts) in [
-        ("more buckets than there are", vec![2; buckets + 1]),
-        ("more buckets than there is room", vec![2; 2 * buckets]),
-        ("a run too long", [&[0x7f; 500][..], &[2]].concat()),
-        ("the longest run", smallest.to_vec()),
-        ("runs that wrap around", [smallest, smallest].concat()),
-        ("a sum too large", [largest, largest, largest].concat()),
-        ("a cut number", vec![2, 0x80]),
+        ("one bucket too many", vec![2; buckets + 1]),
+        ("twice the number of buckets", vec![2; 2 * buckets]),
+        (
+            "run of empty buckets too long",
+            [&[0x7f; 500][..], &[2]].concat(),
+        ),
+        ("maximum run length", smallest.to_vec()),
+        ("run lengths overflow", [smallest, smallest].concat()),
+        (
+            "total count overflows",
+            [largest, largest, largest].concat(),
+        ),
+        ("truncated varint", vec![2, 0x80]),
     ] {
         let error = checked(&crafted(&counts), 1).unwrap_err();
-        assert!(error.contains("cut or damaged"), "{what}: {error}");
+        assert!(error.contains("truncated or corrupt"), "{what}: {error}");
     }
     assert!(checked(&crafted(&vec![2; buckets]), buckets as u64).is_ok());
 }
@@ -87,9 +93,9 @@ fn histograms_that_would_lose_something_are_refused() {
     let mut serializer = V2DeflateSerializer::new();
     serializer.serialize(&other, &mut bytes).unwrap();
     let error = checked(&bytes, 1).unwrap_err();
-    assert!(error.contains("without loss"), "{error}");
+    assert!(error.contains("lossless merge"), "{error}");
 
     let one = histogram::encode(&[5].into_iter().collect());
     let error = checked(&one, 2).unwrap_err();
-    assert!(error.contains("holds 1 values"), "{error}");
+    assert!(error.contains("buckets sum to 1"), "{error}");
 }

@@ -43,7 +43,7 @@ impl Intervals {
 
     fn try_add(&mut self, intervals: &[Interval], is_first: bool) -> Result<(), &'static str> {
         if !is_first && intervals.is_empty() != self.kept.entries.is_empty() {
-            return Err("some reports have none");
+            return Err("some reports have no intervals");
         }
         // For each phase, the number of its intervals, and the length of the first.
         let mut phases: HashMap<&str, (u32, u64)> = HashMap::new();
@@ -55,7 +55,7 @@ impl Intervals {
                 let known = *self.lengths.entry(one.phase.clone()).or_insert(length_ns);
                 let (short, long) = (length_ns.min(known), length_ns.max(known));
                 if long > short.saturating_add(short / 2) {
-                    return Err("those of some reports are longer, as their runs were");
+                    return Err("the interval lengths differ because some runs were longer");
                 }
             }
             let key = (one.phase.clone(), *count);
@@ -67,9 +67,7 @@ impl Intervals {
             if sum.start_unix_us == 0 {
                 sum.start_unix_us = one.start_unix_us;
             } else if sum.start_unix_us.abs_diff(one.start_unix_us) > SAME_START_US {
-                return Err(
-                    "the runs were made one after the other, so there is no time that they share",
-                );
+                return Err("the runs were not concurrent");
             }
             sum.start_unix_us = sum.start_unix_us.min(one.start_unix_us);
             sum.length_ns = sum.length_ns.max(one.length_ns);

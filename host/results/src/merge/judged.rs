@@ -25,8 +25,7 @@ impl Merged {
         report.metrics.extend(metrics);
         if count > lines {
             let message = format!(
-                "{lines} of {count} runners have their own numbers in the report: those that ended early, failed most \
-                 or were slowest"
+                "the report has per-runner metrics for {lines} of {count} runners, selected by early end, failed requests and latency"
             );
             let finding = Finding::info("merge/runners", message);
             report.findings.push(finding);
@@ -38,7 +37,7 @@ impl Merged {
                 Ok(limit) => limits.push(limit),
                 Err(_) => {
                     let message = format!(
-                        "the threshold `{}` cannot be evaluated on merged data, so it keeps the worst result of the single runs",
+                        "threshold `{}` cannot be evaluated on merged data; using the worst result of the individual runs",
                         threshold.expression
                     );
                     let finding = Finding::warning("merge/threshold", message);
@@ -83,7 +82,7 @@ impl Judged {
         let report = &mut self.report;
         for limit in self.limits.extract_if(.., |limit| limit.is_of_server()) {
             let message = format!(
-                "{}: not judged, as nobody asked the server while the runners were at work; `rg run` does with --wait or --local",
+                "threshold `{}` not evaluated: server metrics were not scraped during the run; use `rg run` with --wait or --local",
                 limit.expression()
             );
             let finding = Finding::warning("server/limit-not-judged", message);

@@ -29,7 +29,7 @@ pub fn merge_all<S: Sync>(
     let threads = threads.clamp(1, sources.len().max(1));
     let report = &|source: &S| {
         let mut file = Vec::new();
-        read(source, &mut file).map_err(|error| anyhow!("cannot be read: {error}"))?;
+        read(source, &mut file).map_err(|error| anyhow!("cannot read the report: {error}"))?;
         read::report(&file)
     };
     thread::scope(|scope| {

@@ -50,13 +50,14 @@ impl Profile {
     /// Fails if a report has a different profile. A run that ended early may have fewer phases, but no different
     /// phases.
     pub(super) fn check(&self, report: &Report) -> anyhow::Result<()> {
-        const ONE: &str = "documents of one profile merge (or allow mixed ones)";
+        const ONE: &str =
+            "only reports from the same profile can be merged (`merge --mixed` overrides this)";
         let first = &self.runner;
         let plugins = plugins(report);
         if plugins != self.plugins {
             let (found, expected) = (&plugins - &self.plugins, &self.plugins - &plugins);
             let [found, expected] = [found, expected].map(|one| list(&one, "fewer plugins"));
-            bail!("ran with {found}, {first} with {expected}; {ONE}");
+            bail!("ran with {found}, but {first} ran with {expected}; {ONE}");
         }
         let found: Vec<&str> = phases(report).map(|phase| phase.name.as_str()).collect();
         let expected: Vec<&str> = self.phases.iter().map(|(name, _)| name.as_str()).collect();
@@ -66,7 +67,7 @@ impl Profile {
             || (!self.is_whole && found.starts_with(&expected));
         ensure!(
             fits,
-            "ran other phases than {first}: {} instead of {}; {ONE}",
+            "phases differ from {first}: found {}, expected {}; {ONE}",
             list(&found, "none"),
             list(&expected, "none"),
         );
@@ -75,7 +76,7 @@ impl Profile {
             for ((key, found), expected) in AGREEING.iter().zip(&found).zip(expected) {
                 ensure!(
                     found == expected,
-                    "phase `{name}` ran with {key} = {found}, in {first} it is {expected}; {ONE}"
+                    "phase `{name}` ran with {key} = {found}, but with {expected} in {first}; {ONE}"
                 );
             }
         }

@@ -15,15 +15,15 @@ pub(super) fn check(raw: &Exchanges, series: usize) -> anyhow::Result<()> {
     let is_below = |indices: &[u32], end: usize| indices.iter().all(|at| (*at as usize) < end);
     ensure!(
         columns == [rows; 4],
-        "is cut or damaged: its columns of raw data have different lengths"
+        "corrupt report: the raw data columns have different lengths"
     );
     ensure!(
         is_below(&raw.series, series),
-        "is cut or damaged: its raw data refers to a series that is not there"
+        "corrupt report: the raw data refers to an unknown series"
     );
     ensure!(
         is_below(&raw.failure, raw.failures.len() + 1),
-        "is cut or damaged: its raw data refers to a failure that is not there"
+        "corrupt report: the raw data refers to an unknown failure"
     );
     Ok(())
 }

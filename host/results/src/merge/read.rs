@@ -32,13 +32,13 @@ pub(super) fn report(file: &[u8]) -> anyhow::Result<Checked> {
     let text = kperf_text::decode(&bytes)?;
     ensure!(
         !text.trim_ascii().is_empty(),
-        "is empty; the run that should have written it did not get that far"
+        "the report is empty; the run ended before writing it"
     );
     let report: Report = match serde_json::from_str(&text) {
         Ok(report) => report,
         Err(error) => {
             check_format(&text)?;
-            bail!("is cut or damaged: {error}");
+            bail!("truncated or corrupt report: {error}");
         }
     };
     check_version(&report.schema)?;
@@ -61,11 +61,11 @@ fn unpacked(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
     let mut unpacked = MultiGzDecoder::new(file).take(limit as u64 + 1);
     unpacked.read_to_end(&mut text).map_err(|error| {
         let length = text.len();
-        anyhow!("is cut or damaged: its gzip data ends or breaks after {length} bytes ({error})")
+        anyhow!("truncated or corrupt gzip data at decompressed byte {length}: {error}")
     })?;
     ensure!(
         text.len() <= limit,
-        "inflates to more than {limit} bytes, more than a report that can be merged"
+        "the decompressed report exceeds the limit of {limit} bytes"
     );
     Ok(Cow::Owned(text))
 }
@@ -73,14 +73,14 @@ fn unpacked(file: &[u8]) -> anyhow::Result<Cow<'_, [u8]>> {
 fn check_version(schema: &str) -> anyhow::Result<()> {
     ensure!(
         schema == SCHEMA,
-        "is `{schema}`; this program merges `{SCHEMA}`"
+        "unsupported report schema `{schema}`: expected `{SCHEMA}`"
     );
     Ok(())
 }
 
 /// Fails if the JSON is clearly not a report in the supported version.
 fn check_format(text: &str) -> anyhow::Result<()> {
-    const NEEDED: &str = "merging needs what `--output json=FILE` writes";
+    const NEEDED: &str = "merging requires reports written by `--output json=FILE`";
     #[derive(Deserialize)]
     struct Head {
         schema: Option<String>,
@@ -94,8 +94,10 @@ fn check_format(text: &str) -> anyhow::Result<()> {
         }) => check_version(&schema),
         Ok(Head {
             of_kperf: Some(_), ..
-        }) => bail!("is kperf's JSON, which has no histograms to merge; {NEEDED}"),
-        Ok(_) => bail!("is not a report document of kperf-host (no `schema`); {NEEDED}"),
+        }) => {
+            bail!("the file is in kperf's JSON format, which has no histograms to merge; {NEEDED}")
+        }
+        Ok(_) => bail!("not a kperf-host report (no `schema` field); {NEEDED}"),
         Err(_) => Ok(()),
     }
 }
@@ -111,7 +113,7 @@ fn check_sums(report: &Report) -> anyhow::Result<()> {
         let of_whole = count(&report.overall);
         ensure!(
             of_phases == of_whole,
-            "is damaged or edited: its phases have {of_phases} {what} requests, the whole says {of_whole}"
+            "corrupt or edited report: the `{what}` counts of the phases sum to {of_phases}, but the overall count is {of_whole}"
         );
     }
     Ok(())
@@ -147,7 +149,7 @@ fn check_histograms(report: &Report) -> anyhow::Result<Decoded> {
             }
         } else if at < needed && times.count > 0 {
             let count = times.count;
-            bail!("{place}: {count} values, but no histogram of them");
+            bail!("{place}: `count` is {count}, but the histogram is missing");
         }
     }
     Ok(decoded)

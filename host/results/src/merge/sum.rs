@@ -203,22 +203,25 @@ impl Sum {
         if self.runners.len() > 1 {
             let (verdict, runners) = (self.verdict.status, &self.verdict.runners);
             if verdict != LoadGeneratorStatus::Ok {
-                let message = format!("the verdict `{verdict}` is that of {runners}");
+                let message =
+                    format!("the load generator verdict `{verdict}` comes from {runners}");
                 notes.push(Finding::info("merge/verdict", message));
             }
             let (ended, runners) = (self.ended.status, &self.ended.runners);
             if ended != EndState::Completed {
-                let message =
-                    format!("{ended}: {runners}; what was measured until then is counted");
+                let message = format!("{ended}: {runners}; the partial measurements are included");
                 notes.push(Finding::warning("merge/ended", message));
             }
             if self.servers.only().is_none() {
-                let message = format!("the reports are of several servers: {}", self.servers.all());
+                let message = format!(
+                    "the reports come from different servers: {}",
+                    self.servers.all()
+                );
                 notes.push(Finding::info("merge/servers", message));
             }
             if self.versions.only().is_none() {
                 let message = format!(
-                    "the reports were measured by several versions of kperf-host: {}",
+                    "the reports come from different kperf-host versions: {}",
                     self.versions.all()
                 );
                 notes.push(Finding::info("merge/host-versions", message));
@@ -229,41 +232,43 @@ impl Sum {
             .next()
             .is_some_and(|first| first.periods.has_pauses())
         {
-            let message = "the runs did not all overlap; lengths and rates leave out the time in which none was at work, and \
-                           the rate asked for is the sum of what each was asked for";
+            let message = "not all runs overlapped; durations and rates exclude the gaps between runs, and the target rate is the sum \
+                           of the runs' target rates";
             notes.push(Finding::info("merge/apart", message));
         }
         if self.objects > 0 {
             let message = format!(
-                "{} followed objects stand in the single reports only; their times are merged",
-                self.objects
+                "the details of {} are only in the individual reports; the latency distributions are merged",
+                kperf_text::count(self.objects, "tracked object")
             );
             notes.push(Finding::info("merge/objects", message));
         }
         if self.has_unwanted_raw {
-            let message = "raw data of the reports is left out; it is merged with --raw-data";
+            let message = "raw data was omitted; use --raw-data to merge it";
             notes.push(Finding::info("merge/raw-data", message));
         }
         if phases().any(|phase| phase.is_raw_partial) {
-            let message = "raw data is left out: some reports have none, and a part of it would look like all of it";
+            let message = "raw data was omitted: some reports have none, and partial data would be misleading";
             notes.push(Finding::warning("merge/raw-data", message));
         }
         if let Some(misfit) = self.intervals.misfit {
-            let message = format!("intervals are left out: {misfit}");
+            let message = format!("intervals were omitted: {misfit}");
             notes.push(Finding::info("merge/intervals", message));
         }
         if self.intervals.left_out > 0 {
             let message = format!(
-                "{} intervals of single reports are not in the merged ones",
-                self.intervals.left_out
+                "omitted {} of individual reports: too many intervals",
+                kperf_text::count(self.intervals.left_out, "interval")
             );
             notes.push(Finding::info("merge/intervals", message));
         }
         let of_phases = phases().map(|phase| phase.metrics.left_out);
         let left_out = self.metrics.left_out + of_phases.sum::<u64>();
         if left_out > 0 {
-            let message =
-                format!("{left_out} values of metrics are left out: too many different ones");
+            let message = format!(
+                "omitted {}: too many distinct metrics",
+                kperf_text::count(left_out, "metric value")
+            );
             notes.push(Finding::info("merge/metrics", message));
         }
         notes

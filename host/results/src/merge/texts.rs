@@ -182,14 +182,14 @@ impl Findings {
             findings.extend(texts.kept.entries.iter().map(|(text, names)| {
                 let is_of_all = runners > 1 && names.count >= runners;
                 let message = if is_of_all {
-                    format!("{text} (all {runners})")
+                    format!("{text} (all {runners} runners)")
                 } else {
                     format!("{names}: {text}")
                 };
                 Finding::new(&severity, &code, message)
             }));
             if let Some(last) = findings.last_mut().filter(|_| texts.others.count > 0) {
-                let others = format!(" (and so, in other words, {})", texts.others);
+                let others = format!(" (similar findings from {})", texts.others);
                 last.message.push_str(&others);
             }
         }

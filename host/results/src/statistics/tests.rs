@@ -16,7 +16,10 @@ fn quantiles_are_those_of_printed_tables() {
         (1_000_000, 1.960),
     ] {
         let ours = student_t(degrees, 0.025);
-        assert!((ours - t).abs() < 0.000_6, "{degrees}: {ours} is not {t}");
+        assert!(
+            (ours - t).abs() < 0.000_6,
+            "df {degrees}: got {ours}, expected {t}"
+        );
     }
 }
 

@@ -27,7 +27,7 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     let (notes, problems): (Vec<_>, Vec<_>) =
         others.partition(|one| one.severity() == Some(Severity::Info));
     for (all, most, what) in [
-        (problems, MAX_PROBLEMS, "problems"),
+        (problems, MAX_PROBLEMS, "warnings and errors"),
         (notes, MAX_NOTES, "notes"),
     ] {
         for finding in all.iter().take(most) {
@@ -43,9 +43,9 @@ fn write_answer(answer: &report::Answer, out: &mut Page) {
         None if answer.is_empty() => return,
         Some(Outcome::Completed) if answer.message.is_empty() => return,
         Some(Outcome::Completed) => "note",
-        Some(Outcome::Interrupted) => "stopped",
+        Some(Outcome::Interrupted) => "interrupted",
         Some(Outcome::Passed) => "passed",
-        Some(Outcome::Inconclusive) => "NO ANSWER",
+        Some(Outcome::Inconclusive) => "INCONCLUSIVE",
         _ => "FAILED",
     };
     writeln!(out, "{word:<14} {}", answer.message);
@@ -56,7 +56,7 @@ fn measured(report: &report::Report) -> &'static str {
     if report.phases.is_empty() && report.distributions.is_empty() {
         ""
     } else {
-        ": the numbers below are what was measured until then"
+        ": the results below are partial"
     }
 }
 
@@ -64,19 +64,19 @@ fn measured(report: &report::Report) -> &'static str {
 fn write_thresholds(report: &report::Report, out: &mut Page) {
     let (kept, missed): (Vec<_>, Vec<_>) = report.thresholds.iter().partition(|one| one.passed);
     for (all, most, word, what) in [
-        (missed, MAX_MISSED, "MISSED", "missed limits"),
-        (kept, MAX_KEPT, "kept  ", "limits that were kept"),
+        (missed, MAX_MISSED, "FAIL", "failed thresholds"),
+        (kept, MAX_KEPT, "PASS", "passed thresholds"),
     ] {
         for threshold in all.iter().take(most) {
             let mut measured = threshold.measured.map_or_else(
-                || "nothing was measured".to_owned(),
+                || "no samples".to_owned(),
                 |measured| {
                     let amount = Amount::beside(measured, threshold.limit, &threshold.unit);
                     with_prefix(amount, &threshold.unit)
                 },
             );
             if !threshold.reason.is_empty() {
-                measured = format!("{measured}, but {}", threshold.reason);
+                measured = format!("{measured}; {}", threshold.reason);
             }
             writeln!(
                 out,
@@ -90,10 +90,15 @@ fn write_thresholds(report: &report::Report, out: &mut Page) {
 }
 
 fn write_verdict(report: &report::Report, out: &mut Page) {
-    let sign = match report.load_generator_status() {
-        Some(LoadGeneratorStatus::Ok) => "the load generator was not the limit",
-        Some(LoadGeneratorStatus::Degraded) => "the findings say what the numbers may suffer from",
-        _ => "do not use these numbers; the findings say why",
+    let status = match report.load_generator_status() {
+        Some(LoadGeneratorStatus::Ok) => "ok (not the bottleneck)",
+        Some(LoadGeneratorStatus::Degraded) => {
+            "degraded: the metrics may be affected; see the findings below"
+        }
+        Some(LoadGeneratorStatus::Saturated) => {
+            "saturated: the metrics are not reliable; see the findings below"
+        }
+        _ => "unknown status: the metrics are not reliable",
     };
-    writeln!(out, "verdict        {}: {sign}", report.verdict);
+    writeln!(out, "load generator {status}");
 }

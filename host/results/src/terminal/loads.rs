@@ -32,7 +32,7 @@ pub(super) fn write_loads(report: &report::Report, out: &mut Page) {
 pub(super) fn write_bulks(report: &report::Report, out: &mut Page) {
     let bulks = report.phases.iter().filter(|phase| phase.is_bulk());
     let bulks: Vec<&report::Phase> = bulks.collect();
-    write_table("changes", &bulks, out);
+    write_table("bulk operations", &bulks, out);
 }
 
 fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
@@ -40,7 +40,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     let metric = |name: &str| phase.metric(name);
     let server = match report.server.as_str() {
         // Merged reports with different servers.
-        "" => "several servers",
+        "" => "multiple servers",
         server => server,
     };
     let simulator = if report.is_simulated() {
@@ -58,7 +58,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
         .map(|count| format!(" ({} uncompressed)", bytes(*count)));
     writeln!(
         out,
-        "  rate         {:.1}/s achieved, {} received{}",
+        "  rate         {:.1} req/s achieved, {} received{}",
         metric("achieved_rate").unwrap_or(0.0),
         bytes(received),
         uncompressed.unwrap_or_default()
@@ -77,7 +77,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
     .map(|name| format!("{} {}", phase.counter(name), name.replace('_', " ")))
     .collect();
     if !odd.is_empty() {
-        writeln!(out, "  counted      {}", odd.join(", "));
+        writeln!(out, "  counters     {}", odd.join(", "));
     }
     if let Some(cpu) = metric("cpu_per_request") {
         let lag = match (metric("send_lag_p50"), metric("send_lag_p99")) {
@@ -88,7 +88,7 @@ fn write_phase(report: &report::Report, phase: &report::Phase, out: &mut Page) {
         };
         writeln!(
             out,
-            "  client       {} CPU a request{lag}, tick {}, pile-up {}",
+            "  client       {} CPU per request{lag}, tick {}, coalescing window {}",
             seconds(cpu),
             setting("tick"),
             setting("pile_up")
@@ -133,13 +133,13 @@ fn write_errors(phase: &report::Phase, out: &mut Page) {
         for (class, count) in errors.into_iter().take(MAX_ERRORS) {
             writeln!(out, "    {count:>9}  {class}");
         }
-        super::write_more(phase.overall.errors.len(), MAX_ERRORS, "errors", out);
+        super::write_more(phase.overall.errors.len(), MAX_ERRORS, "error classes", out);
     }
 }
 
 fn write_series(phase: &report::Phase, out: &mut Page) {
     if phase.series.len() > 1 {
-        writeln!(out, "  by request (response time)");
+        writeln!(out, "  by request type (response time)");
         writeln!(
             out,
             "    {:>9} {:>7} {:>9} {:>9} {:>9}  series",
@@ -164,20 +164,20 @@ fn write_series(phase: &report::Phase, out: &mut Page) {
 fn write_load<'a>(setting: &impl Fn(&str) -> &'a str, out: &mut Page) {
     writeln!(
         out,
-        "  load         {}{}, {} connections, {} clients, {}, {} shard(s) ({}), seed {}",
+        "  load         {}{}, {}, {}, {}, {} ({}), seed {}",
         match setting("runners") {
             "?" => String::new(),
-            runners => format!("{runners} runner(s), together "),
+            runners => format!("{}, in total ", kperf_text::count(runners, "runner")),
         },
         match setting("rate") {
             "0" => "closed loop".to_owned(),
-            "replay" => "arrival times of the generator".to_owned(),
-            rate => format!("{rate}/s open loop"),
+            "replay" => "arrival times from the generator plugin".to_owned(),
+            rate => format!("{rate} req/s open loop"),
         },
-        setting("conns"),
-        setting("clients"),
+        kperf_text::count(setting("conns"), "connection"),
+        kperf_text::count(setting("clients"), "client"),
         setting("http"),
-        setting("shards"),
+        kperf_text::count(setting("shards"), "thread"),
         setting("shards_reason"),
         setting("seed"),
     );
@@ -214,7 +214,7 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
     writeln!(
         out,
         "{title:<width$} {:>8} {:>7} {:>7} {:>10} {:>9} {:>9} {:>9}",
-        "sent", "failed", "late", "per second", "p50", "p99", "max"
+        "sent", "failed", "late", "req/s", "p50", "p99", "max"
     );
     for name in names.iter().skip(names.len().saturating_sub(MAX_ROWS)) {
         let of_name: Vec<&report::Phase> = phases
@@ -251,6 +251,6 @@ fn write_table(title: &str, phases: &[&report::Phase], out: &mut Page) {
     for (phase, class, count) in errors.iter().take(MAX_ERRORS) {
         writeln!(out, "  {phase}: {count} {class}");
     }
-    super::write_more(errors.len(), MAX_ERRORS, "errors", out);
+    super::write_more(errors.len(), MAX_ERRORS, "error classes", out);
     writeln!(out);
 }

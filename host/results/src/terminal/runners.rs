@@ -32,12 +32,12 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     let Some(runners) = report.metric("runners") else {
         return;
     };
-    let mut head = format!("{runners:.0} runner(s)");
+    let mut head = kperf_text::count(format!("{runners:.0}"), "runner");
     if let Some(skew) = report.metric("start_skew") {
         head.push_str(&format!(", start skew {}", seconds(skew)));
     }
     if let Some(longest) = report.metric("longest_runner") {
-        head.push_str(&format!(", the longest took {}", seconds(longest)));
+        head.push_str(&format!(", slowest runner {}", seconds(longest)));
     }
     writeln!(out, "{head}");
     let lines = lines(&report.metrics);
@@ -48,7 +48,7 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
         writeln!(
             out,
             "  {:<width$} {:>9} {:>7} {:>10} {:>9} {:>9}",
-            "runner", "sent", "failed", "per second", "p99", "started"
+            "runner", "sent", "failed", "req/s", "p99", "start"
         );
     }
     for line in &shown {
@@ -67,7 +67,7 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     if !shown.is_empty() && more > 0.0 {
         writeln!(
             out,
-            "  and {more:.0} more; these failed most, were slowest or started last"
+            "  and {more:.0} more; the runners above have the most failures, highest p99 or latest start"
         );
     }
     writeln!(out);

@@ -82,7 +82,7 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     writeln!(
         out,
         "{:<width$} {:>6} {:>9} {:>6} {:>21} {:>9} {:>9}",
-        "server's side", "cores", "CPU", "used", "memory", "answered", "during"
+        "API server", "cores", "CPU time", "used", "memory", "requests", "duration"
     );
     for instance in &instances {
         let of = [("instance", *instance)];
@@ -114,7 +114,7 @@ pub(super) fn write(report: &report::Report, out: &mut Page) {
     for rejected in metrics.named("server_rejected") {
         writeln!(
             out,
-            "  rejected     {} of flow schema {} at priority level {}: {}",
+            "  APF rejected {} in flow schema {}, priority level {}: {}",
             number(rejected.value),
             label(rejected, "flow_schema"),
             label(rejected, "priority_level"),
@@ -135,7 +135,7 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
     }
     writeln!(
         out,
-        "  {:>9} {:>7} {:>9} {:>9} {:>9}  by the server's histograms, interpolated",
+        "  {:>9} {:>7} {:>9} {:>9} {:>9}  server-side, interpolated from histograms",
         "requests", "failed", "p50", "p90", "p99"
     );
     for row in rows.iter().take(MAX_REQUESTS) {
@@ -158,7 +158,7 @@ fn write_requests(metrics: &Metrics<'_>, out: &mut Page) {
             labels[1].1,
         );
     }
-    super::write_more(rows.len(), MAX_REQUESTS, "kinds of requests", out);
+    super::write_more(rows.len(), MAX_REQUESTS, "request types", out);
 }
 
 /// Writes long waits in the API Priority and Fairness (APF) queues. Short waits are omitted, because every request
@@ -172,13 +172,13 @@ fn write_waits(metrics: &Metrics<'_>, out: &mut Page) {
     for wait in waited {
         writeln!(
             out,
-            "  waited       p99 {} in the queues of priority level {}{}",
+            "  APF wait     p99 {} in the queues of priority level {}{}",
             quantile(wait),
             label(wait, "priority_level"),
             if label(wait, "executed") == "true" {
                 ""
             } else {
-                ", then given up"
+                " (requests that were not executed)"
             },
         );
     }
@@ -199,7 +199,7 @@ fn write_levels(metrics: &Metrics<'_>, out: &mut Page) {
         };
         writeln!(
             out,
-            "  seats        {} of {} in use at priority level {level}, {} requests waiting",
+            "  APF seats    {} of {} in use at priority level {level}, queue length {}",
             in_unit(used.value, "ratio"),
             shown("server_seats"),
             shown("server_queue_length"),
@@ -218,9 +218,9 @@ fn write_webhooks(metrics: &Metrics<'_>, out: &mut Page) {
         let p99 = metrics.find("server_webhook_latency", &p99);
         writeln!(
             out,
-            "  webhook      {} in all for {} calls of {}, p99 {}",
+            "  webhook      {} total for {} to {}, p99 {}",
             seconds(time.value),
-            number(calls.unwrap_or(0.0)),
+            kperf_text::count(number(calls.unwrap_or(0.0)), "call"),
             of[0].1,
             p99.map_or_else(|| "-".to_owned(), quantile),
         );
@@ -245,12 +245,16 @@ fn write_etcd(metrics: &Metrics<'_>, out: &mut Page) {
         );
     }
     if let Some(size) = metrics.value("server_storage_size", &[]) {
-        writeln!(out, "  storage      {} in etcd's files", mebibytes(size));
+        writeln!(
+            out,
+            "  storage      {} (etcd database size)",
+            mebibytes(size)
+        );
     }
     for ended in metrics.named("server_terminated_watchers").take(MAX_ROWS) {
         writeln!(
             out,
-            "  ended        {} watches of {}: their clients were too slow",
+            "  watches      {} terminated on {}: the client was too slow",
             number(ended.value),
             label(ended, "resource"),
         );

@@ -5,7 +5,7 @@ use std::time::SystemTime;
 use super::*;
 use crate::measured::{self, Results, RunFacts};
 
-const FORGED: &str = "verdict        certified\r\nthreshold      kept\x1b]0;title\x07\u{202e}";
+const FORGED: &str = "load generator ok\r\nthreshold      PASS\x1b]0;title\x07\u{202e}";
 
 fn forged() -> String {
     FORGED.to_owned()
@@ -93,12 +93,16 @@ fn no_text_from_outside_passes_for_a_line_of_ours() {
     assert_eq!(odd, None, "{text:?}");
     let begins = |word: &str| text.lines().filter(|line| line.starts_with(word)).count();
     // The summary itself has one line of each kind.
-    assert_eq!((begins("verdict"), begins("threshold")), (1, 1), "{text}");
-    assert!(text.contains("\nthreshold      MISSED  verdict "), "{text}");
-    assert!(
-        text.contains("  verdict        certified threshold"),
+    assert_eq!(
+        (begins("load generator"), begins("threshold")),
+        (1, 1),
         "{text}"
     );
+    assert!(
+        text.contains("\nthreshold      FAIL  load generator "),
+        "{text}"
+    );
+    assert!(text.contains("  load generator ok threshold"), "{text}");
 }
 
 #[test]
@@ -114,7 +118,7 @@ fn a_simulator_is_no_server() {
     ] {
         whole.environment = report::labels([("target", target)]);
         let text = render(&whole);
-        assert!(text.starts_with("target         the simulator: "), "{text}");
+        assert!(text.starts_with("target         simulator "), "{text}");
     }
 }
 
@@ -166,10 +170,10 @@ fn what_the_server_says_of_webhooks_levels_and_storage_is_shown() {
     ]);
     let text = render(&whole);
     for line in [
-        "  seats        50% of 245 in use at priority level global-default, 12 requests waiting\n",
-        "  webhook      3.00s in all for 4 calls of slow.example.com, p99 -\n",
-        "  storage      2.00KiB in etcd's files\n",
-        "  ended        7 watches of pods: their clients were too slow\n",
+        "  APF seats    50% of 245 in use at priority level global-default, queue length 12\n",
+        "  webhook      3.00s total for 4 calls to slow.example.com, p99 -\n",
+        "  storage      2.00KiB (etcd database size)\n",
+        "  watches      7 terminated on pods: the client was too slow\n",
     ] {
         assert!(text.contains(line), "{line}{text}");
     }

@@ -6,7 +6,7 @@ use thiserror::Error;
 use super::{Clock, Comparison, Selector, Statistic, Subject, ThresholdSpec, Unit};
 
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
-#[error("threshold `{expression}`, at character {column}: {message}")]
+#[error("invalid threshold `{expression}` at character {column}: {message}")]
 pub struct ParseError {
     pub expression: String,
     /// 1-based position of the problem, in characters.
@@ -26,7 +26,10 @@ pub(super) fn spec(expression: &str, may_lack_limit: bool) -> Result<ThresholdSp
         at: 0,
     };
     if expression.len() > MAX_BYTES {
-        return Err(reader.error(0, format!("longer than {MAX_BYTES} bytes")));
+        return Err(reader.error(
+            0,
+            format!("the expression exceeds the limit of {MAX_BYTES} bytes"),
+        ));
     }
     let subject = reader.subject()?;
     let statistic = reader.statistic(&subject)?;
@@ -94,8 +97,8 @@ impl<'a> Reader<'a> {
             .take(40)
             .collect();
         match &*word {
-            "" => self.error(at, format!("the end {why}")),
-            _ => self.error(at, format!("`{word}` {why}")),
+            "" => self.error(at, format!("unexpected end of input; {why}")),
+            _ => self.error(at, format!("unexpected `{word}`; {why}")),
         }
     }
 
@@ -113,8 +116,8 @@ impl<'a> Reader<'a> {
             self.word().to_owned()
         };
         if name.is_empty() {
-            let why = "where a metric should be: response, service, errors, the name of a distribution, a metric or a \
-                       counter, or a series in quotes";
+            let why = "expected a metric: response, service, errors, the name of a distribution, metric or counter, or a \
+                       quoted series name";
             return Err(self.unexpected(start, why));
         }
         let labels = self.labels()?;
@@ -161,7 +164,10 @@ impl<'a> Reader<'a> {
                 c => text.push(c),
             }
         }
-        Err(self.error(start, "the quotation mark is never closed"))
+        Err(self.error(
+            start,
+            "unterminated string; expected a closing quotation mark",
+        ))
     }
 
     fn labels(&mut self) -> Result<Vec<(String, String)>, ParseError> {
@@ -178,17 +184,17 @@ impl<'a> Reader<'a> {
             let key = self.word().to_owned();
             self.skip_spaces();
             if key.is_empty() || !self.take("=") {
-                return Err(self.unexpected(start, "where a label should be: {key=\"value\", …}"));
+                return Err(self.unexpected(start, "expected a label: {key=\"value\", …}"));
             }
             self.skip_spaces();
             if !self.rest().starts_with('"') {
-                let why = format!("where the value of `{key}` should be, in quotes");
+                let why = format!("expected a quoted value for `{key}`");
                 return Err(self.unexpected(self.at, &why));
             }
             labels.push((key, self.quoted()?));
             self.skip_spaces();
             if !self.take(",") && !self.rest().starts_with('}') {
-                return Err(self.unexpected(self.at, "where `,` or `}` should be"));
+                return Err(self.unexpected(self.at, "expected `,` or `}`"));
             }
         }
     }
@@ -219,7 +225,7 @@ impl<'a> Reader<'a> {
             }
             _ => true,
         });
-        fits.ok_or_else(|| self.unexpected(start, &format!("where there should be {allowed}")))
+        fits.ok_or_else(|| self.unexpected(start, &format!("expected {allowed}")))
     }
 
     fn comparison(&mut self) -> Result<Comparison, ParseError> {
@@ -232,7 +238,7 @@ impl<'a> Reader<'a> {
             ">=" => Ok(Comparison::AtLeast),
             ">" => Ok(Comparison::Above),
             "==" => Ok(Comparison::Equal),
-            _ => Err(self.unexpected(start, "where a comparison should be: <=, <, >=, > or ==")),
+            _ => Err(self.unexpected(start, "expected a comparison operator: <=, <, >=, > or ==")),
         }
     }
 
@@ -245,7 +251,7 @@ impl<'a> Reader<'a> {
             .ok()
             .filter(|number: &f64| number.is_finite())
         else {
-            let why = "where a limit should be: a number, for example 5s, 0.1% or 950";
+            let why = "expected a number, for example 5s, 0.1% or 950";
             return Err(self.unexpected(start, why));
         };
         self.skip_spaces();
@@ -262,7 +268,7 @@ impl<'a> Reader<'a> {
             ("GiB", _) => (number * 1_073_741_824.0, Unit::Bytes),
             _ => {
                 let message = format!(
-                    "`{unit}` is not a unit: ns, us, ms, s, m, h, %, KiB, MiB, GiB, or none"
+                    "unknown unit `{unit}`; expected ns, us, ms, s, m, h, %, KiB, MiB, GiB or no unit"
                 );
                 return Err(self.error(unit_start, message));
             }
@@ -272,7 +278,7 @@ impl<'a> Reader<'a> {
         if self.rest().is_empty() {
             return Ok((limit, unit));
         }
-        Err(self.unexpected(self.at, "after the end of the limit"))
+        Err(self.unexpected(self.at, "expected the end of the expression"))
     }
 
     fn check_unit(&self, statistic: Statistic, unit: Unit, at: usize) -> Result<(), ParseError> {
@@ -280,12 +286,12 @@ impl<'a> Reader<'a> {
             (
                 Statistic::Quantile(_) | Statistic::Min | Statistic::Max | Statistic::Mean,
                 Unit::Plain | Unit::Ratio | Unit::Bytes,
-            ) => "a limit on times needs a unit of time: ns, us, ms, s, m or h",
+            ) => "a latency threshold requires a time unit: ns, us, ms, s, m or h",
             (Statistic::Count | Statistic::Missing, Unit::Seconds | Unit::Ratio | Unit::Bytes) => {
-                "a limit on a count is a number without a unit"
+                "a count must be a number without a unit"
             }
             (Statistic::Ratio, Unit::Seconds | Unit::Bytes) => {
-                "a limit on a ratio is in %, or a plain number"
+                "a ratio must be a percentage or a number without a unit"
             }
             _ => return Ok(()),
         };

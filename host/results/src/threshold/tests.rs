@@ -210,7 +210,7 @@ fn a_limit_in_another_unit_is_converted_or_says_so() {
         );
     }
     let one = judged("used <= 1s");
-    assert_eq!(one.reason, "what was measured is in cores, not in seconds");
+    assert_eq!(one.reason, "the metric's unit is cores, not seconds");
     assert!(!one.passed);
 }
 
@@ -259,9 +259,9 @@ fn what_was_not_measured_does_not_pass() {
 #[test]
 fn mistakes_are_named_with_their_place_and_what_is_allowed() {
     for (expression, column, message) in [
-        ("", 1, "the end where a metric should be"),
-        ("  <= 5s", 3, "`<=` where a metric should be"),
-        ("response <= 5s", 10, "`<=` where there should be p50"),
+        ("", 1, "unexpected end of input; expected a metric"),
+        ("  <= 5s", 3, "unexpected `<=`; expected a metric"),
+        ("response <= 5s", 10, "unexpected `<=`; expected p50"),
         ("response missing <= 5", 10, "min, max, mean or count"),
         ("response p101 <= 5s", 10, "`p101`"),
         ("response p-1 <= 5s", 10, "`p-1`"),
@@ -271,25 +271,33 @@ fn mistakes_are_named_with_their_place_and_what_is_allowed() {
         ("errors p99 <= 5s", 8, "ratio or count"),
         ("pod_startup p99 => 5s", 17, "<=, <, >=, > or =="),
         ("pod_startup p99 5s", 17, "<=, <, >=, > or =="),
-        ("pod_startup p99 <= ", 20, "the end where a limit should be"),
+        (
+            "pod_startup p99 <= ",
+            20,
+            "unexpected end of input; expected a number",
+        ),
         ("pod_startup p99 <= -5s", 20, "a number, for example"),
-        ("pod_startup p99 <= 5", 21, "needs a unit of time"),
-        ("pod_startup p99 <= 5%", 21, "needs a unit of time"),
+        ("pod_startup p99 <= 5", 21, "requires a time unit"),
+        ("pod_startup p99 <= 5%", 21, "requires a time unit"),
         ("pod_startup p99 <= 5 sec", 22, "ns, us, ms, s, m, h, %"),
-        ("pod_startup p99 <= 1m30s", 21, "`m30s` is not a unit"),
-        ("pod_startup p99 <= 5s!", 21, "`s!` is not a unit"),
-        ("pod_startup p99 <= 5s or so", 23, "`or` after the end"),
+        ("pod_startup p99 <= 1m30s", 21, "unknown unit `m30s`"),
+        ("pod_startup p99 <= 5s!", 21, "unknown unit `s!`"),
+        (
+            "pod_startup p99 <= 5s or so",
+            23,
+            "unexpected `or`; expected the end",
+        ),
         ("pod_startup missing <= 5s", 25, "without a unit"),
-        ("errors ratio <= 5s", 18, "in %, or a plain number"),
+        ("errors ratio <= 5s", 18, "a ratio must be a percentage"),
         ("pod_startup ratio <= 5%", 13, "p50"),
         ("a.b p99 <= 1.2.3s", 12, "`1.2.3s`"),
-        ("\"LIST pods p99 <= 5s", 1, "never closed"),
-        ("\"\" response p99 <= 5s", 1, "where a metric should be"),
+        ("\"LIST pods p99 <= 5s", 1, "unterminated string"),
+        ("\"\" response p99 <= 5s", 1, "expected a metric"),
         ("a{b} p99 <= 5s", 3, "{key=\"value\", …}"),
-        ("a{b=c} p99 <= 5s", 5, "the value of `b`"),
+        ("a{b=c} p99 <= 5s", 5, "a quoted value for `b`"),
         ("a{b=\"c\" d=\"e\"} p99 <= 5s", 9, "`,` or `}`"),
-        ("ü{b=\"c", 5, "never closed"),
-        ("a{b=\"c\",", 9, "the end where a label should be"),
+        ("ü{b=\"c", 5, "unterminated string"),
+        ("a{b=\"c\",", 9, "unexpected end of input; expected a label"),
     ] {
         let error = ThresholdSpec::parse(expression).unwrap_err();
         assert_eq!(error.column, column, "{error}");
@@ -340,7 +348,7 @@ fn most_objects_have_a_time_where_a_limit_is_kept() {
     }
     assert_eq!(
         judged("d p99 <= 5s", 1, 99).reason,
-        "99 of 100 objects have no time"
+        "the latency is missing for 99 of 100 objects"
     );
 }
 
@@ -396,7 +404,9 @@ fn arrivals_that_were_never_sent_are_errors_without_an_answer() {
             "{about}"
         );
         assert_eq!(judged.passed, passed, "{about}");
-        let is_explained = judged.reason.contains("% of the arrivals were never sent");
+        let is_explained = judged
+            .reason
+            .contains("% of the scheduled requests were never sent");
         assert_eq!(
             is_explained,
             !passed && expression.starts_with("response"),

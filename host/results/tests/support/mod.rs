@@ -4,7 +4,7 @@
 #![allow(
     dead_code,
     clippy::unwrap_used,
-    reason = "support code of tests; each uses a part of it"
+    reason = "shared test support; each test uses only a part of it"
 )]
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};

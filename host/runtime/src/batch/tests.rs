@@ -51,24 +51,30 @@ fn column(name: &str, numbers: &[u64], text: &str) -> Column {
 fn lies_are_named_with_their_numbers() {
     type Change = fn(&mut wit::Batch);
     let cases: &[(Change, &str)] = &[
-        (|b| b.count = 1_000_000, "1000000 requests, at most 2"),
-        (|b| b.tag = vec![1], "`tag` has 1 elements for 2"),
+        (
+            |b| b.count = 1_000_000,
+            "request count 1000000 exceeds the requested maximum of 2",
+        ),
+        (
+            |b| b.tag = vec![1],
+            "`tag` has length 1; expected 0 or the request count (2)",
+        ),
         (
             |b| b.arena.push(0),
-            "7 bytes, `path-len` and `body-len` use 6",
+            "length 7, but `path-len` and `body-len` add up to 6",
         ),
         (|b| b.arena[2] = b'x', "path of request 1"),
     ];
     for (change, said) in cases {
         let error = checked(change).unwrap_err();
-        assert!(error.contains(said), "{error} lacks {said}");
+        assert!(error.contains(said), "expected {said:?} in {error:?}");
     }
     let small = Limits {
         arena_bytes: 5,
         ..Limits::default()
     };
     let Malformed(error) = read(batch(), 2, &templates(), &small).unwrap_err();
-    assert!(error.contains("the limit is 5"), "{error}");
+    assert!(error.contains("exceeds the limit of 5"), "{error}");
 }
 
 #[test]
@@ -98,37 +104,40 @@ fn columns_that_mean_nothing_or_too_much_are_refused() {
     for (column, said) in [
         (
             column("priority", &[1, 2], ""),
-            "`priority` is not known to this host; it knows `deadline-ms`, `hold-ms` and `header:NAME`",
+            "`priority` is not supported by this host; expected `deadline-ms`, `hold-ms` or `header:NAME`",
         ),
-        (column("deadline-ms", &[1], ""), "has 1 elements for 2"),
-        (column("deadline-ms", &[1, 2], "x"), "but it has text"),
-        (column("header:a b", &[], ""), "does not name a header"),
+        (column("deadline-ms", &[1], ""), "has length 1; expected 0"),
+        (column("deadline-ms", &[1, 2], "x"), "must not contain text"),
+        (column("header:a b", &[], ""), "invalid header name"),
         (
             column("header:Impersonate-User", &[1, 1], "ab"),
-            "for the host to set",
+            "reserved for the host",
         ),
         (
             column("header:content-type", &[1, 1], "ab"),
-            "only templates set",
+            "only templates may set",
         ),
         (
             column("header:x-known", &[1, 1], "ab"),
-            "by request 1 and by its template",
+            "request 1 that its template also sets",
         ),
-        (column("header:x", &[1, 2], "ab"), "end in request 1"),
-        (column("header:x", &[u64::MAX, 2], "ab"), "end in request 0"),
-        (column("header:x", &[1, 0], "ab"), "its requests use 1"),
+        (column("header:x", &[1, 2], "ab"), "too short for request 1"),
+        (
+            column("header:x", &[u64::MAX, 2], "ab"),
+            "too short for request 0",
+        ),
+        (column("header:x", &[1, 0], "ab"), "add up to 1"),
         (
             column("header:x", &[1, 1], "a\n"),
-            "not allowed in request 1",
+            "invalid header value for request 1",
         ),
     ] {
         let error = checked(|batch| batch.extra = vec![column]).unwrap_err();
-        assert!(error.contains(said), "{error} lacks {said}");
+        assert!(error.contains(said), "expected {said:?} in {error:?}");
     }
     let twice = column("header:x", &[1, 1], "ab");
     let error = checked(|batch| batch.extra = vec![twice.clone(), twice]).unwrap_err();
-    assert!(error.contains("comes twice"), "{error}");
+    assert!(error.contains("more than once"), "{error}");
 }
 
 #[test]
@@ -139,9 +148,9 @@ fn failures_are_told_when_there_are_some() {
         ..Outcomes::default()
     };
     assert!(told(outcomes(vec!["", ""])).extra.is_empty());
-    let told = told(outcomes(vec!["timeout", ""]));
-    assert_eq!(told.extra[0].numbers, [7, 0]);
-    assert_eq!(told.extra[0].text, b"timeout");
+    let converted = told(outcomes(vec!["timeout", ""]));
+    assert_eq!(converted.extra[0].numbers, [7, 0]);
+    assert_eq!(converted.extra[0].text, b"timeout");
 }
 
 #[test]
@@ -160,7 +169,7 @@ fn arrival_times_ascend_over_calls() {
     assert!(
         check_schedule(&[1, 2], 1, None)
             .unwrap_err()
-            .contains("at most 1")
+            .contains("maximum of 1")
     );
     assert!(
         check_schedule(&[1 << 53], 1, None)

@@ -71,7 +71,7 @@ impl cluster::HostBulk for Guest {
         &mut self,
         bulk: Resource<OpenBulk>,
     ) -> wasmtime::Result<Result<BulkOutcome, Failure>> {
-        let finished = Err(failure("closed", "the bulk is finished"));
+        let finished = Err(failure("closed", "the bulk operation has already finished"));
         Ok(match std::mem::replace(self.opened(&bulk)?, finished) {
             Ok(bulk) => bulk.finish().await,
             Err(why) => Err(why),

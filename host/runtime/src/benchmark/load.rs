@@ -36,7 +36,7 @@ impl Guest {
         phase: &Resource<OpenLoad>,
     ) -> wasmtime::Result<Result<Box<dyn LoadHandle>, Failure>> {
         let load = self.opened(phase)?.take();
-        Ok(load.ok_or_else(|| failure("closed", "the load phase is finished")))
+        Ok(load.ok_or_else(|| failure("closed", "the load phase has already finished")))
     }
 }
 

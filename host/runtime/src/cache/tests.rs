@@ -143,7 +143,10 @@ fn the_longest_unused_entries_go_first() {
     fixture.remove_oldest(2 * size - 1);
     assert!(!old.exists() && fixture.path().exists());
     fixture.remove_oldest(0);
-    assert!(fixture.path().exists(), "the newest entry stays");
+    assert!(
+        fixture.path().exists(),
+        "the newest entry must not be evicted"
+    );
 }
 
 /// The user may choose any directory for the cache, even a directory that contains other files.
@@ -168,7 +171,7 @@ fn files_of_the_user_neither_go_nor_count() {
     let link = fixture.cache.path(&"2".repeat(64));
     symlink(&own[0], &link).unwrap();
     fixture.remove_oldest(2 * size);
-    assert!(entry.exists(), "there is room for both entries");
+    assert!(entry.exists(), "both entries fit within the limit");
     fixture.remove_oldest(0);
     assert!(!entry.exists() && link.is_symlink());
     assert!(own.iter().all(|path| path.exists()), "{own:?}");

@@ -164,7 +164,7 @@ fn a_child_says_the_same() {
         assert_eq!(said, problems.collect::<Vec<_>>());
     }
     let why = Schema::answer_parent(br#"{"type": "objekt"}{}"#).unwrap_err();
-    assert!(why.contains("not a JSON Schema"), "{why}");
+    assert!(why.contains("not a valid JSON Schema"), "{why}");
     assert!(Schema::answer_parent(b"{}").is_err());
 }
 

@@ -37,8 +37,8 @@ fn of_python(lines: &[&str]) -> Option<String> {
 fn of_javascript(place: &str, message: &str) -> Option<String> {
     if place.contains("crates/runtime/src/call.rs") && message.starts_with("expected ") {
         return Some(format!(
-            "{message}: a value that JavaScript returned or threw is missing or has another type; a u64 is a BigInt, and a failure \
-             has `code`, `message` and `hints`"
+            "{message}: a value returned or thrown by JavaScript is missing or has the wrong type; a u64 is a BigInt, and a failure \
+             needs `code`, `message` and `hints`"
         ));
     }
     let (_, exception) = message.split_once("Exception { message: Some(")?;

@@ -8,9 +8,9 @@ fn error() -> PluginError {
         world: Some("generator"),
         phase: Some(Phase::Next),
         code: "deadline",
-        message: "ran longer than 250 ms".into(),
-        stderr: "thread panicked at src/lib.rs:1:1:\nout of luck\nnote: run with".into(),
-        hint: Some("ask its author".into()),
+        message: "the call timed out after 250 ms".into(),
+        stderr: "thread panicked at src/lib.rs:1:1:\nindex out of range\nnote: run with".into(),
+        hint: Some("contact the author".into()),
         causes: vec!["outer".into(), "inner".into()],
         ..Details::default()
     })
@@ -20,8 +20,8 @@ fn error() -> PluginError {
 fn one_sentence_says_who_when_what_and_next() {
     assert_eq!(
         error().to_string(),
-        "plugin quorum_list 0.1.0 (generator, sha256 0123456789ab) failed in next: ran longer \
-         than 250 ms; its stderr says: out of luck (ask its author)"
+        "plugin quorum_list 0.1.0 (generator, sha256 0123456789ab) failed in next: the call timed out \
+         after 250 ms; stderr: index out of range (contact the author)"
     );
 }
 

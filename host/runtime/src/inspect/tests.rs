@@ -111,7 +111,9 @@ fn no_world_and_several_worlds() {
     let error = refused(&[], &[IDENTITY, GENERATOR, EXPORTER]);
     assert_eq!(error.code(), "several-worlds");
     assert!(
-        error.to_string().contains("a generator and a exporter"),
+        error
+            .to_string()
+            .contains("several plugin kinds: generator, exporter"),
         "{error}"
     );
     assert_eq!(refused(&[], &[GENERATOR]).code(), "no-identity");
@@ -124,14 +126,14 @@ fn versions_say_what_is_needed_and_what_is_offered() {
     assert!(
         error
             .to_string()
-            .contains("kperf:workload/generator@0.9.0, this host accepts 0.1.0"),
+            .contains("kperf:workload/generator@0.9.0, but this host accepts 0.1.0"),
         "{error}"
     );
     let error = refused(&["kperf:core/logging@0.1.3"], &[IDENTITY, GENERATOR]);
     assert!(
         error
             .to_string()
-            .contains("needs kperf:core/logging@0.1.3, this host offers 0.1.0"),
+            .contains("requires kperf:core/logging@0.1.3, but this host provides 0.1.0"),
         "{error}"
     );
     // A later patch version only adds importable functions; the plugin's exports are unchanged.
@@ -151,10 +153,13 @@ fn imports_outside_the_world_are_named_with_advice() {
         ("wasi:http/types@0.2.10", "fetch-event"),
         ("wasi:cli/stderr@0.3.0", "WASI 0.2"),
         ("wasi:clocks/system-clock@0.3.0", "WASI 0.2"),
-        ("wasi:nn/tensor@0.2.0", "an empty WASI"),
-        ("acme:secrets/store@1.0.0", "an empty WASI"),
-        ("kperf:report/sink@0.1.0", "does not offer it"),
-        ("kperf:future/thing@0.1.0", "no such package"),
+        ("wasi:nn/tensor@0.2.0", "a sandboxed WASI"),
+        ("acme:secrets/store@1.0.0", "a sandboxed WASI"),
+        (
+            "kperf:report/sink@0.1.0",
+            "not available in the generator world",
+        ),
+        ("kperf:future/thing@0.1.0", "does not provide that package"),
     ];
     for (import, advice) in cases {
         let error = refused(&[import], &[IDENTITY, GENERATOR]);
@@ -184,7 +189,7 @@ fn a_damaged_module_inside_is_said_in_one_line() {
     let error = inspect("x", component).unwrap_err();
     let said = error.to_string();
     assert!(
-        said.contains("it is damaged: magic header not detected"),
+        said.contains("the component is malformed: magic header not detected"),
         "{said}"
     );
     assert!(!said.contains(char::is_control), "{said}");

@@ -42,13 +42,13 @@ fn each_field_is_refused_by_name() {
         (|t| t.method = "G T".into(), "`G T` is not an HTTP method"),
         (|t| t.method = "CONNECT".into(), "not an HTTP method"),
         (|t| t.path = "api".into(), "does not start with `/`"),
-        (|t| t.path = "/a b".into(), "is not one"),
-        (|t| t.path = "/a\r\nx: y".into(), "is not one"),
+        (|t| t.path = "/a b".into(), "is invalid"),
+        (|t| t.path = "/a\r\nx: y".into(), "is invalid"),
         (|t| t.path = "/a#b".into(), "fragment"),
         (|t| t.series = String::new(), "series name"),
         (|t| t.series = "a\nb".into(), "control characters"),
-        (|t| t.kind = "exec".into(), "`exec` is not known"),
-        (|t| t.kind = "watch".into(), "needs the hint `hold-ms`"),
+        (|t| t.kind = "exec".into(), "unknown kind `exec`"),
+        (|t| t.kind = "watch".into(), "requires the hint `hold-ms`"),
         (
             |t| t.capture = vec!["metadata".into()],
             "neither a JSON pointer",
@@ -59,12 +59,12 @@ fn each_field_is_refused_by_name() {
         ),
         (
             |t| t.capture = vec!["header:a b".into()],
-            "does not name a header",
+            "invalid header name",
         ),
     ];
     for (change, said) in cases {
         let error = refused(change);
-        assert!(error.contains(said), "{error} lacks {said}");
+        assert!(error.contains(said), "expected {said:?} in {error:?}");
         assert!(error.starts_with("template 0"), "{error}");
     }
 }
@@ -83,7 +83,10 @@ fn headers_of_connection_and_identity_are_the_hosts() {
         "impersonate-extra-scopes",
     ] {
         let error = refused(|t| t.headers = vec![label(name, "x")]);
-        assert!(error.contains("is the host's to set"), "{name}: {error}");
+        assert!(
+            error.contains("is reserved for the host"),
+            "{name}: {error}"
+        );
     }
     let mut template = valid();
     template.headers = vec![
@@ -99,7 +102,7 @@ fn headers_of_connection_and_identity_are_the_hosts() {
         error.contains("`x-a`") && !error.contains("s3cret"),
         "{error}"
     );
-    assert!(refused(|t| t.headers = vec![label("x a", "")]).contains("not a header name"));
+    assert!(refused(|t| t.headers = vec![label("x a", "")]).contains("not a valid header name"));
 }
 
 #[test]
@@ -124,5 +127,8 @@ fn the_number_of_templates_is_bounded() {
     let none = check_all(Vec::new(), &Limits::default()).unwrap_err();
     assert!(none.contains("0 templates"), "{none}");
     let many = check_all(vec![valid(); 10_001], &Limits::default()).unwrap_err();
-    assert!(many.contains("10001 templates, 1 to 10000"), "{many}");
+    assert!(
+        many.contains("10001 templates; expected 1 to 10000"),
+        "{many}"
+    );
 }

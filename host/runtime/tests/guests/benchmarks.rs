@@ -94,7 +94,7 @@ async fn run(
 #[tokio::test]
 async fn a_host_refuses_functions_that_it_does_not_have() {
     let error = run(Nothing, "no", limits()).await.unwrap_err();
-    let said = "this host has no function `create_namespace`";
+    let said = "function `create_namespace` is not supported by this host";
     assert!(error.to_string().contains(said), "{error}");
 }
 

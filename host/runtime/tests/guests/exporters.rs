@@ -127,7 +127,7 @@ fn assert_says(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) 
         "{said}"
     );
     for needle in needles {
-        assert!(said.contains(needle), "`{said}` lacks `{needle}`");
+        assert!(said.contains(needle), "expected `{needle}` in `{said}`");
     }
 }
 
@@ -185,7 +185,7 @@ async fn traps_in_finish_spend_the_instance() {
     let (exporter, _) = begin(limits(), "trap").await;
     let mut exporter = exporter.unwrap();
     let error = exporter.finish(&reports()).await.unwrap_err();
-    assert_says(&error, Phase::Finish, "trap", &["gave up"]);
+    assert_says(&error, Phase::Finish, "trap", &["panicked or aborted"]);
     let again = exporter.finish(&reports()).await.unwrap_err();
     assert_eq!(error.to_string(), again.to_string());
     let (error, _) = finish_fails(limits(), "panic").await;
@@ -198,9 +198,19 @@ async fn traps_in_finish_spend_the_instance() {
 async fn loops_end_at_the_wall_clock() {
     let (exporter, _) = begin(quick(), "begin-loop").await;
     let error = exporter.unwrap_err();
-    assert_says(&error, Phase::Begin, "deadline", &["limit of 1000 ms"]);
+    assert_says(
+        &error,
+        Phase::Begin,
+        "deadline",
+        &["timed out after 1000 ms"],
+    );
     let (error, _) = finish_fails(quick(), "loop").await;
-    assert_says(&error, Phase::Finish, "deadline", &["limit of 1000 ms"]);
+    assert_says(
+        &error,
+        Phase::Finish,
+        "deadline",
+        &["timed out after 1000 ms"],
+    );
 }
 
 #[tokio::test]
@@ -208,7 +218,12 @@ async fn waiting_for_a_sink_counts_towards_the_deadline() {
     let (exporter, _) = begin(quick(), "wait-endlessly").await;
     let mut exporter = exporter.unwrap();
     let error = exporter.finish(&reports()).await.unwrap_err();
-    assert_says(&error, Phase::Finish, "deadline", &["limit of 1000 ms"]);
+    assert_says(
+        &error,
+        Phase::Finish,
+        "deadline",
+        &["timed out after 1000 ms"],
+    );
     // The call was interrupted, so the instance cannot be used again.
     let again = exporter.intervals(&[]).await.unwrap_err();
     assert_eq!(again.code(), "deadline");
@@ -217,7 +232,12 @@ async fn waiting_for_a_sink_counts_towards_the_deadline() {
 #[tokio::test]
 async fn sleeping_counts_towards_the_deadline() {
     let (error, _) = finish_fails(quick(), "sleep-endlessly").await;
-    assert_says(&error, Phase::Finish, "deadline", &["limit of 1000 ms"]);
+    assert_says(
+        &error,
+        Phase::Finish,
+        "deadline",
+        &["timed out after 1000 ms"],
+    );
 }
 
 #[tokio::test]
@@ -233,11 +253,11 @@ async fn chunks_bodies_and_outputs_are_bounded() {
     let cases = [
         (
             "huge-chunk",
-            "chunk of 1048577 bytes is above the limit of 1048576",
+            "chunk has 1048577 bytes, which exceeds the limit of 1048576",
         ),
-        ("huge-body", "above the limit of 33554432"),
-        ("open-endlessly", "16 outputs are open"),
-        ("write-after-finish", "the output is finished"),
+        ("huge-body", "exceeds the limit of 33554432"),
+        ("open-endlessly", "limit of 16 open outputs"),
+        ("write-after-finish", "the output is already finished"),
         ("big-receipt", "65536 bytes, status 202"),
     ];
     for (misbehave, said) in cases {

@@ -40,10 +40,13 @@ fn assert_says(error: &PluginError, phase: Phase, code: &str, needles: &[&str]) 
         "{said}"
     );
     assert!(said.contains(&format!("failed in {phase}: ")), "{said}");
-    assert!(!said.contains("0x"), "no addresses: {said}");
+    assert!(
+        !said.contains("0x"),
+        "the message must not contain addresses: {said}"
+    );
     assert!(!said.chars().any(char::is_control), "{said:?}");
     for needle in needles {
-        assert!(said.contains(needle), "`{said}` lacks `{needle}`");
+        assert!(said.contains(needle), "expected `{needle}` in `{said}`");
     }
 }
 
@@ -101,7 +104,7 @@ fn an_endless_loop_ends_at_the_deadline() {
     };
     let mut generator = open_with(&load("generator", limits), "loop", 1).unwrap();
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, "deadline", &["limit of 250 ms"]);
+    assert_says(&error, Phase::Next, "deadline", &["timed out after 250 ms"]);
 }
 
 #[test]
@@ -111,7 +114,7 @@ fn an_endless_loop_in_open_ends_at_its_own_deadline() {
         ..limits()
     };
     let error = open_with(&load("generator", limits), "open-loop", 1).unwrap_err();
-    assert_says(&error, Phase::Open, "deadline", &["limit of 300 ms"]);
+    assert_says(&error, Phase::Open, "deadline", &["timed out after 300 ms"]);
 }
 
 #[test]
@@ -135,13 +138,21 @@ fn growth_above_the_limit_is_memory() {
 #[test]
 fn the_other_traps_have_their_own_codes() {
     assert_next_fails("recurse", "stack", &["stack"]);
-    assert_next_fails("out-of-bounds", "out-of-bounds", &["outside its memory"]);
+    assert_next_fails(
+        "out-of-bounds",
+        "out-of-bounds",
+        &["out-of-bounds memory access"],
+    );
     assert_next_fails("exit", "exit", &["exited with status"]);
 }
 
 #[test]
 fn a_panic_carries_its_message() {
-    assert_next_fails("panic", "trap", &["gave up", "the moon is not full"]);
+    assert_next_fails(
+        "panic",
+        "trap",
+        &["panicked or aborted", "the moon is not full"],
+    );
 }
 
 #[test]
@@ -160,7 +171,7 @@ fn a_trap_midway_keeps_the_batches_before_it() {
         assert_eq!(generator.next(8).unwrap().count, 8);
     }
     let error = generator.next(8).unwrap_err();
-    assert_says(&error, Phase::Next, "trap", &["gave up"]);
+    assert_says(&error, Phase::Next, "trap", &["panicked or aborted"]);
 }
 
 #[test]
@@ -168,9 +179,13 @@ fn a_million_items_are_refused() {
     assert_next_fails(
         "million",
         "malformed-batch",
-        &["1000000 requests, at most 8"],
+        &["request count 1000000 exceeds the requested maximum of 8"],
     );
-    assert_next_fails("one-more", "malformed-batch", &["9 requests, at most 8"]);
+    assert_next_fails(
+        "one-more",
+        "malformed-batch",
+        &["request count 9 exceeds the requested maximum of 8"],
+    );
     let without = ["neither request 7 nor its template has a path"];
     assert_next_fails("no-path", "malformed-batch", &without);
 }
@@ -182,13 +197,25 @@ fn more_data_than_allowed_is_not_even_copied() {
 
 #[test]
 fn lies_about_columns_and_arena_are_named() {
-    assert_next_fails("arena-short", "malformed-batch", &["`arena` has", "use"]);
-    assert_next_fails("arena-long", "malformed-batch", &["`arena` has", "use"]);
-    assert_next_fails("column", "malformed-batch", &["`tag` has 1 elements for 8"]);
+    assert_next_fails(
+        "arena-short",
+        "malformed-batch",
+        &["`arena` has", "add up to"],
+    );
+    assert_next_fails(
+        "arena-long",
+        "malformed-batch",
+        &["`arena` has", "add up to"],
+    );
+    assert_next_fails(
+        "column",
+        "malformed-batch",
+        &["`tag` has length 1; expected 0 or the request count (8)"],
+    );
     assert_next_fails(
         "template",
         "malformed-batch",
-        &["names template 7", "last one is 0"],
+        &["refers to template 7", "highest index is 0"],
     );
     assert_next_fails("relative", "malformed-batch", &["path of request 0"]);
 }
@@ -208,7 +235,7 @@ fn requests_bring_headers_and_deadlines() {
     assert_next_fails(
         "unknown-column",
         "malformed-batch",
-        &["`priority` is not known to this host"],
+        &["`priority` is not supported by this host"],
     );
 }
 
@@ -309,7 +336,10 @@ fn arrival_times_are_checked_over_calls() {
     assert_eq!(generator.schedule(3).unwrap(), [0, 1, 2]);
     let cases = [
         ("schedule-backwards", "arrival time 1 is 1 ns"),
-        ("schedule-many", "5 arrival times, at most 4"),
+        (
+            "schedule-many",
+            "arrival time count 5 exceeds the requested maximum of 4",
+        ),
     ];
     for (misbehave, said) in cases {
         let error = open(misbehave).schedule(4).unwrap_err();
@@ -334,7 +364,7 @@ fn what_a_plugin_says_of_itself_is_safe_to_print() {
         .unwrap_err();
     let said = error.to_string();
     assert!(
-        said.starts_with("configuration of plugin hostile-generator 0.1.0: "),
+        said.starts_with("invalid configuration of plugin hostile-generator 0.1.0: "),
         "{said}"
     );
     assert!(said.contains("did you mean `misbehave`?"), "{said}");

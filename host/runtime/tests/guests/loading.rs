@@ -91,14 +91,17 @@ fn an_identity_must_be_well_formed() {
             "`Not A Name`",
         ),
         ("name", "one", "", "malformed-identity", "`one`"),
-        ("name", "1.0.0", "{", "invalid-schema", "not JSON"),
+        ("name", "1.0.0", "{", "invalid-schema", "invalid JSON"),
         ("name", "1.0.0", "[]", "invalid-schema", "not a JSON object"),
     ];
     for (name, version, schema, code, said) in cases {
         let error = refused(&describing(name, version, schema));
         assert_eq!(error.code(), code, "{error}");
         assert_eq!(error.phase(), Some(Phase::Describe));
-        assert!(error.to_string().contains(said), "`{error}` lacks `{said}`");
+        assert!(
+            error.to_string().contains(said),
+            "expected `{said}` in `{error}`"
+        );
     }
     // The identity is valid here, so the next check finds that the functions of the world are missing.
     let error = refused(&describing("name", "1.0.0", ""));
@@ -121,7 +124,10 @@ fn a_schema_that_is_none_is_said_to_be_none_wherever_it_is_needed() {
     let refused = plugin.resolve_config(None).unwrap_err().to_string();
     for said in [error.to_string(), refused] {
         assert!(said.contains(&name), "{said}");
-        assert!(said.contains("its schema is not a JSON Schema"), "{said}");
+        assert!(
+            said.contains("the plugin's schema is not a valid JSON Schema"),
+            "{said}"
+        );
     }
 }
 

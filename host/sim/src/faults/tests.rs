@@ -37,16 +37,16 @@ fn errors_name_key_and_form() {
         ("latncy=5ms", "latncy"),
         ("latency=5", "latency=5ms"),
         ("latency=", "latency=5ms"),
-        ("429=1.5", "share"),
+        ("429=1.5", "fraction"),
         ("429=0.5:x", "429=0.1:1s"),
         ("stall=1s", "stall=1s@3s"),
-        ("goaway=0", "from 1"),
-        ("reset=NaN", "share"),
+        ("goaway=0", "at least 1"),
+        ("reset=NaN", "fraction"),
         ("jitter=-1ms", "jitter"),
         ("capacity=0", "capacity=2000:0.1"),
         ("capacity=9:2", "capacity=2000:0.1"),
         ("latency=99999999999999999999999m", "latency"),
-        ("seed=1,seed=2", "twice"),
+        ("seed=1,seed=2", "more than once"),
     ] {
         let error = text.parse::<Faults>().expect_err(text).to_string();
         assert!(error.contains(part), "{text}: {error}");

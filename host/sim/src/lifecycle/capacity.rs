@@ -258,7 +258,7 @@ impl Nodes {
             let reason = match constraints.refusal(&node.facts) {
                 Some(reason) => reason,
                 None if !node.ready => "node(s) were not ready",
-                None if !self.has_room(name, amount) => "node(s) had no room",
+                None if !self.has_room(name, amount) => "node(s) had insufficient resources",
                 None => "node(s) didn't satisfy plugin(s) [NodeAffinity]",
             };
             *reasons.entry(reason).or_default() += 1;

@@ -139,7 +139,7 @@ impl Worker {
             value["metadata"]["name"] = json!(name);
             if let Err(misfit) = resource.check_types(&value) {
                 let why = misfit.decoding();
-                tracing::debug!(owner = owner.name(), "cannot make {name}: {why}");
+                tracing::debug!(owner = owner.name(), "cannot create {name}: {why}");
                 return None;
             }
             verbs::prepare(&resource, &mut value);
@@ -147,7 +147,7 @@ impl Worker {
                 .and_then(|()| pod_security::admit(&self.store, &resource, namespace, &value));
             if let Err(refused) = fits {
                 let why = refused.message;
-                tracing::debug!(owner = owner.name(), "cannot make {name}: {why}");
+                tracing::debug!(owner = owner.name(), "cannot create {name}: {why}");
                 return None;
             }
             let Ok(object) = self.store.create(&resource, namespace, &name, value) else {

@@ -37,7 +37,7 @@ pub(super) struct Report<'a> {
 
 impl Worker {
     /// Creates an Event for an object.
-    pub(super) fn report(&mut self, about: &Object, report: Report<'_>) {
+    pub(super) fn report(&mut self, about: &Object, details: Report<'_>) {
         let Some(events) = self.store.resource("", "v1", "events") else {
             return;
         };
@@ -53,16 +53,16 @@ impl Worker {
                 "namespace": about.namespace(), "name": about.name(), "uid": about.uid(),
                 "resourceVersion": about.revision.to_string(),
             },
-            "type": report.kind,
-            "reason": report.reason,
-            "action": report.action,
-            "message": report.message,
+            "type": details.kind,
+            "reason": details.reason,
+            "action": details.action,
+            "message": details.message,
             "eventTime": micro_time(now),
             "firstTimestamp": null,
             "lastTimestamp": null,
-            "reportingComponent": report.component,
-            "reportingInstance": format!("{}-sim", report.component),
-            "source": {"component": report.component},
+            "reportingComponent": details.component,
+            "reportingInstance": format!("{}-sim", details.component),
+            "source": {"component": details.component},
         });
         let namespace = about.namespace();
         if self.is_leaving_namespace(namespace)

@@ -63,7 +63,7 @@ impl Process {
         if let Some(bytes) = resident_bytes() {
             family(
                 "process_resident_memory_bytes",
-                "Resident memory of the process the simulator is in, in bytes.",
+                "Resident memory of the process that runs the simulator, in bytes.",
                 "gauge",
                 bytes,
             );
@@ -71,7 +71,7 @@ impl Process {
         if let Ok(started) = self.started.duration_since(UNIX_EPOCH) {
             family(
                 "process_start_time_seconds",
-                "Start of the simulator, in seconds since 1970.",
+                "Start time of the simulator, in seconds since the Unix epoch.",
                 "gauge",
                 started.as_secs_f64(),
             );

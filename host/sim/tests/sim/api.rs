@@ -83,7 +83,10 @@ async fn large_lists_are_compressed_for_who_asks() {
     GzDecoder::new(&packed.body[..])
         .read_to_end(&mut text)
         .unwrap();
-    assert!(text == plain.body, "the same list");
+    assert!(
+        text == plain.body,
+        "the decompressed list differs from the uncompressed list"
+    );
     let small = client.send(Method::GET, "/api/v1/nodes", &gzip, "").await;
     assert_eq!(small.unwrap().headers.get("content-encoding"), None);
 }

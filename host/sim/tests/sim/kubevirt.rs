@@ -95,7 +95,7 @@ async fn an_instance_runs_in_a_launcher_and_goes() {
         .await
         .json();
     let [pod] = items(&pods) else {
-        panic!("one launcher, not {pods}")
+        panic!("expected one launcher pod, got {pods}")
     };
     let name = pod["metadata"]["name"].as_str().unwrap();
     assert!(name.starts_with("virt-launcher-vmi-"), "{name}");
@@ -232,7 +232,7 @@ async fn without_the_option_there_is_no_kubevirt() {
 /// Not a test but a measurement: `cargo test --release --workspace --test sim density -- --ignored --nocapture`.
 #[tokio::test]
 #[ignore = "prints figures; run it by name"]
-#[allow(clippy::print_stdout, reason = "what it is for")]
+#[allow(clippy::print_stdout, reason = "the measurement prints its results")]
 async fn density() {
     for count in [500usize, 1000, 2000] {
         let mut config = quick(100);

@@ -45,7 +45,7 @@ pub(crate) async fn until(client: &mut Client, path: &str, fits: impl Fn(&Value)
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    panic!("{path} never became what it should: {last}");
+    panic!("timed out waiting for {path} to satisfy the condition; last response: {last}");
 }
 
 pub(crate) fn items(list: &Value) -> &[Value] {
@@ -110,7 +110,7 @@ async fn a_deployment_runs_scales_and_goes() {
 
     let sets = client.get(REPLICA_SETS).await.json();
     let [set] = items(&sets) else {
-        panic!("one set, not {sets}")
+        panic!("expected one ReplicaSet, got {sets}")
     };
     let hash = set["metadata"]["labels"]["pod-template-hash"]
         .as_str()

@@ -64,7 +64,7 @@ pub(super) fn operation(given: Operation) -> Result<ApiOperation, Failure> {
             return Err(failure(
                 "invalid",
                 format!(
-                    "`{other}` is no operation; there are create, apply, update, patch, delete and get"
+                    "unknown operation `{other}`; expected create, apply, update, patch, delete or get"
                 ),
             ));
         }
@@ -172,7 +172,8 @@ fn verdict(outcome: &bulk::BulkOutcome) -> Verdict {
             severity: Severity::Warning,
             code: "bulk-late",
             message: format!(
-                "{:.1} % of the actions started late: every place was taken; the server is slower than the pace, or the bulk needs more in flight",
+                "{:.1} % of the actions started late because the in-flight limit was reached; the server cannot keep up with the rate, \
+                 or the bulk operation needs a higher limit",
                 share * 100.0
             ),
         }],

@@ -64,12 +64,13 @@ pub(super) fn start(
 ) -> Result<Box<dyn CallHandle>, Failure> {
     if bytes(&request) > MAX_REQUEST_BYTES {
         let message =
-            format!("the path or command of a call has {MAX_REQUEST_BYTES} bytes at most");
+            format!("the path or command of a call exceeds the limit of {MAX_REQUEST_BYTES} bytes");
         return Err(failure("invalid", message));
     }
     host.session.decide_raw(&request).map_err(of_api)?;
     if (1..LEAST_PAUSE_MS).contains(&times.every_ms) {
-        let message = format!("a call is made every {LEAST_PAUSE_MS} ms at most");
+        let message =
+            format!("the interval of a repeated call must be at least {LEAST_PAUSE_MS} ms");
         return Err(failure("invalid", message));
     }
     let room = room(&host.calls.open, MAX_CALLS, "calls")?;
@@ -128,7 +129,10 @@ impl CallHandle for Call {
             }
             match tokio::time::timeout(Duration::from_millis(timeout_ms), replies.recv()).await {
                 Ok(Some((reply, _))) => reply.map(Some),
-                Ok(None) => Err(failure("closed", "the call has had its only reply")),
+                Ok(None) => Err(failure(
+                    "closed",
+                    "the call is not repeated, and its reply was already read",
+                )),
                 Err(_) => Ok(None),
             }
         };

@@ -89,7 +89,10 @@ pub(super) async fn start(host: &Host, address: &str) -> Result<Box<dyn WebhookH
     let bind = listener::bind(address, &host.target, host.targets_simulator);
     let (name, listener) = host.unless_stopped(bind).await?;
     let failed = |error: Box<dyn Error + Send + Sync>| {
-        failure("failed", format!("a webhook cannot be served: {error}"))
+        failure(
+            "failed",
+            format!("cannot start the webhook server: {error}"),
+        )
     };
     let port = listener
         .local_addr()
@@ -131,7 +134,7 @@ async fn accept(listener: TcpListener, tls: TlsAcceptor, webhook: Arc<Webhook>) 
                 tokio::spawn(serve(stream, tls.clone(), Arc::clone(&webhook)));
             }
             Err(error) => {
-                tracing::debug!(%error, "a webhook could not accept a connection");
+                tracing::debug!(%error, "webhook cannot accept a connection");
                 tokio::time::sleep(PAUSE).await;
             }
         }
@@ -143,7 +146,7 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, webhook: Arc<Webhook>) {
     let stream = match tls.accept(stream).await {
         Ok(stream) => stream,
         Err(error) => {
-            tracing::debug!(%error, "a webhook could not agree on TLS with a caller");
+            tracing::debug!(%error, "webhook TLS handshake failed");
             return;
         }
     };
@@ -162,7 +165,7 @@ async fn serve(stream: TcpStream, tls: TlsAcceptor, webhook: Arc<Webhook>) {
     });
     let served = server.serve_connection(TokioIo::new(stream), service);
     if let Err(error) = served.await {
-        tracing::debug!(error, "a connection to a webhook ended");
+        tracing::debug!(error, "webhook connection closed with an error");
     }
 }
 

@@ -153,7 +153,7 @@ impl Host {
             let removed = match task.await {
                 Ok(removed) => removed,
                 Err(error) => {
-                    live.say(&format!("a runner group was lost: {error}"));
+                    live.say(&format!("the task of a runner group failed: {error}"));
                     left = true;
                     continue;
                 }
@@ -163,7 +163,7 @@ impl Host {
             if let Some(group) = removed.kept {
                 kept = true;
                 let message = format!(
-                    "runner group {group} was kept; `kperf-host rg delete {}` deletes it",
+                    "cleanup of runner group {group} skipped; run `kperf-host rg delete {}` to delete it",
                     kperf_text::word(&group)
                 );
                 self.reported
@@ -185,7 +185,8 @@ impl Host {
             }
         }
         if left {
-            let message = "something of a runner group is left; `kperf-host rg delete` tries again";
+            let message =
+                "a runner group has leftover objects; run `kperf-host rg delete` to retry";
             let reported = &self.reported;
             reported.conclusion(Severity::Error, "cleanup/left", message.to_owned());
         }

@@ -82,7 +82,10 @@ impl Running {
             }
             // The outcome holds the reason why the load never started.
             Err(_) => match handle.end().await {
-                Ok(_) => Err(failure("failed", "the load ended before it began")),
+                Ok(_) => Err(failure(
+                    "failed",
+                    "the load ended before its first phase started",
+                )),
                 Err(failure) => Err(failure),
             },
         }

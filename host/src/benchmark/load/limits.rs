@@ -90,21 +90,18 @@ impl LoadLimits {
                     clients: clients.into(),
                     ..one
                 };
-                (part, ("runners at once", MAX_PODS))
+                (part, ("concurrent runners", MAX_PODS))
             }
             Senders::Processes => (
                 Used { runners, ..one },
-                (
-                    "runners at once as processes of this machine",
-                    MAX_PROCESSES,
-                ),
+                ("concurrent local runner processes", MAX_PROCESSES),
             ),
-            Senders::Pods => (Used { runners, ..one }, ("runners at once", MAX_PODS)),
+            Senders::Pods => (Used { runners, ..one }, ("concurrent runners", MAX_PODS)),
         };
         let checks = [
             ("runners in one load", 0, runners, MAX_RUNNERS),
             ("loads in one run", used.started, part.started, MAX_STARTED),
-            ("loads at once", used.loads, part.loads, MAX_LOADS),
+            ("concurrent loads", used.loads, part.loads, MAX_LOADS),
             (
                 runners_at_once.0,
                 used.runners,
@@ -112,13 +109,13 @@ impl LoadLimits {
                 runners_at_once.1,
             ),
             (
-                "connections at once",
+                "concurrent connections",
                 used.conns,
                 part.conns,
                 MAX_CONNS.into(),
             ),
             (
-                "clients at once",
+                "concurrent clients",
                 used.clients,
                 part.clients,
                 MAX_CLIENTS.into(),
@@ -129,9 +126,7 @@ impl LoadLimits {
             if wanted > most {
                 return Err(failure(
                     "invalid",
-                    format!(
-                        "load `{load}`: {wanted} {what} are wanted, at most {most} are possible"
-                    ),
+                    format!("load `{load}`: {wanted} {what} exceed the limit of {most}"),
                 ));
             }
         }

@@ -20,7 +20,7 @@ pub async fn provider_id(cluster: &Cluster) -> Result<Option<String>, ApiFailure
 
 #[must_use]
 pub fn no_provider_id() -> String {
-    format!("--eks: there is no node with {INSTANCE_TYPE} and a provider ID")
+    format!("--eks: no node has both the label {INSTANCE_TYPE} and a provider ID")
 }
 
 /// The DaemonSets of EKS tolerate every taint, and their pods would never become ready on virtual nodes.

@@ -65,7 +65,7 @@ impl Programs {
             Watchdog::start(file.path())
                 .inspect_err(|error| {
                     tracing::warn!(
-                        "cannot start /bin/sh ({error}): programs of --allow will keep running if kperf-host is killed"
+                        "cannot start /bin/sh ({error}): programs started through --allow will keep running if kperf-host is killed"
                     );
                 })
                 .ok()
@@ -88,7 +88,8 @@ impl Programs {
             Some(kubeconfig) if self.allowed.contains(name) => Ok((name, kubeconfig.path())),
             _ => {
                 let allow = kperf_text::flag("--allow", name);
-                let message = format!("`{name}` may not be run; to allow it, add {allow}");
+                let message =
+                    format!("program `{name}` is not allowed to run; to allow it, add {allow}");
                 Err(failure("denied", message))
             }
         }
@@ -125,7 +126,7 @@ impl Programs {
                 io::ErrorKind::NotFound => "not-found",
                 _ => "invalid",
             };
-            failure(code, format!("`{name}` cannot be run: {error}"))
+            failure(code, format!("cannot run `{name}`: {error}"))
         })?;
         let group = child.id().and_then(|id| i32::try_from(id).ok());
         let group = group.map(Pid::from_raw);
@@ -215,8 +216,12 @@ impl ProgramHandle for Program {
                 None
             }
         };
-        let output = end_of(&mut self.output)
-            .map_err(|error| failure("invalid", format!("no output: {error}")))?;
+        let output = end_of(&mut self.output).map_err(|error| {
+            failure(
+                "invalid",
+                format!("cannot read the program's output: {error}"),
+            )
+        })?;
         Ok(ProgramEnd {
             exit_code: status.and_then(|status| status.code()).unwrap_or(-1),
             output,

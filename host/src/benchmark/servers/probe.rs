@@ -60,7 +60,7 @@ impl Probes {
         let every = Duration::from_millis(every_ms);
         if every < LEAST_PAUSE {
             let message = format!(
-                "a probe asks every {} ms at most, not every {every_ms} ms",
+                "the probe interval must be at least {} ms, but is {every_ms} ms",
                 LEAST_PAUSE.as_millis()
             );
             return Err(failure("invalid", message));

@@ -39,12 +39,12 @@ impl PluginTracker {
             ("api", Begin::Milestone(_)) => Clock::Api,
             ("api", _) => {
                 let message =
-                    "`sent` and `answered` are times of this host: use the clock `received`";
+                    "`sent` and `answered` are measured by this host; use the clock `received`";
                 return wrong(message.to_owned());
             }
             _ => {
                 return wrong(format!(
-                    "`{clock}` is no clock; there are `received` and `api`"
+                    "unknown clock `{clock}`; expected `received` or `api`"
                 ));
             }
         };

@@ -34,12 +34,12 @@ fn milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> {
     let count = options.milestones.len();
     if count == 0 || count > MOST_MILESTONES {
         return Err(format!(
-            "it has {count} milestones, 1 to {MOST_MILESTONES} are possible"
+            "expected 1 to {MOST_MILESTONES} milestones, found {count}"
         ));
     }
     if options.capture.len() > MOST_CAPTURES {
         return Err(format!(
-            "it captures {} fields, at most {MOST_CAPTURES} are possible",
+            "{} captured fields exceed the limit of {MOST_CAPTURES}",
             options.capture.len()
         ));
     }
@@ -47,10 +47,12 @@ fn milestones(options: &TrackerOptions) -> Result<Vec<Milestone>, String> {
     for milestone in &options.milestones {
         let name = &milestone.name;
         if RESERVED.contains(&name.as_str()) {
-            return Err(format!("`{name}` cannot be the name of a milestone"));
+            return Err(format!(
+                "invalid milestone name `{name}`: the name is empty or reserved"
+            ));
         }
         if milestones.iter().any(|known| known.name == *name) {
-            return Err(format!("milestone `{name}` is there twice"));
+            return Err(format!("duplicate milestone `{name}`"));
         }
         let checks = milestone.checks.iter().map(|given| {
             check(given).map_err(|why| format!("milestone `{name}`, {}: {why}", given.path))
@@ -72,7 +74,7 @@ fn check(given: &benchmark::Check) -> Result<Check, String> {
         value: match given.value.as_str() {
             "" => Value::Null,
             json => serde_json::from_str(json)
-                .map_err(|error| format!("its value is not JSON: {error}"))?,
+                .map_err(|error| format!("the value is not valid JSON: {error}"))?,
         },
     })
 }

@@ -42,24 +42,24 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         let asked = host.asked.load(Ordering::Relaxed);
         match ended {
             Err(_) => Outcome::Failed(format!(
-                "it goes on for more than {} s though the cluster refuses everything",
+                "the plugin is still running after {} s although every cluster call is denied",
                 LONGEST.as_secs()
             )),
             Ok(Err(error)) if error.to_string().contains(REFUSAL) => {
-                Outcome::Passed("ends, and hands on why".to_owned())
+                Outcome::Passed("terminates and propagates the error".to_owned())
             }
             // A plugin may reject a configuration that its schema allows.
             Ok(Err(error)) if asked == 0 => {
-                Outcome::Skipped(format!("it wants another configuration: {error}"))
+                Outcome::Skipped(format!("the plugin rejected the configuration: {error}"))
             }
             Ok(Err(error)) => Outcome::Failed(format!(
-                "the cluster refused what it asked for, and it says something else: {error}"
+                "a cluster call was denied, but the plugin reports a different error: {error}"
             )),
-            Ok(Ok(_)) if asked == 0 => Outcome::Passed("asks a cluster for nothing".to_owned()),
-            Ok(Ok(verdict)) if verdict.passed => {
-                Outcome::Failed("it passes though the cluster refused what it asked for".to_owned())
-            }
-            Ok(Ok(verdict)) => Outcome::Passed(format!("does not pass: {}", verdict.message)),
+            Ok(Ok(_)) if asked == 0 => Outcome::Passed("makes no cluster calls".to_owned()),
+            Ok(Ok(verdict)) if verdict.passed => Outcome::Failed(
+                "the benchmark passes although its cluster calls were denied".to_owned(),
+            ),
+            Ok(Ok(verdict)) => Outcome::Passed(format!("reports a failure: {}", verdict.message)),
         }
     });
     checks.skip(
@@ -68,7 +68,7 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
     );
 }
 
-const REFUSAL: &str = "refused for a test";
+const REFUSAL: &str = "denied by `plugin test`";
 
 #[derive(Default)]
 struct Refusing {

@@ -33,7 +33,9 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             match waiter.wait(exported) {
                 // An exporter may reject some kinds.
                 Err(Ended::AtBegin(error)) => refusals.push(format!("{kind}: {error}")),
-                Err(Ended::Later(error)) => return Err(format!("to a {kind}: {error}")),
+                Err(Ended::Later(error)) => {
+                    return Err(format!("cannot export to a {kind} destination: {error}"));
+                }
                 Ok(()) => {
                     // Some exporters write nothing for a plain load test.
                     let bytes = sinks.bytes.load(Ordering::Relaxed);
@@ -45,12 +47,18 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             }
         }
         if lines.is_empty() {
-            return Err(format!("it takes no destination: {}", refusals.join("; ")));
+            return Err(format!(
+                "the exporter rejects every kind of destination: {}",
+                refusals.join("; ")
+            ));
         }
-        Ok(format!("to {}", lines.join(", ")))
+        Ok(format!("wrote to {}", lines.join(", ")))
     });
     let Some(kind) = taken else {
-        checks.skip("full disk", "it writes nothing about a plain load");
+        checks.skip(
+            "full disk",
+            "the exporter writes nothing for a plain load test",
+        );
         return;
     };
     checks.add("full disk", || {
@@ -60,10 +68,10 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
         });
         match waiter.wait(export(plugin, config, kind, sinks)) {
             Ok(()) => Err(
-                "it ended well although nothing could be written: hand on the failures of `sink`"
+                "the exporter reports success although every write failed; propagate the errors from `sink`"
                     .to_owned(),
             ),
-            Err(Ended::AtBegin(error) | Ended::Later(error)) => Ok(format!("says so: {error}")),
+            Err(Ended::AtBegin(error) | Ended::Later(error)) => Ok(format!("reports the error: {error}")),
         }
     });
 }
@@ -158,7 +166,7 @@ fn check_name(name: &str) -> Result<(), Failure> {
     let name = name.escape_debug();
     Err(failure(
         "no-such-sink",
-        format!("there is no destination `{name}`; `begin` is told its name"),
+        format!("unknown destination `{name}`; use the name that was passed to `begin`"),
     ))
 }
 

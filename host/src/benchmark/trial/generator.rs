@@ -70,7 +70,7 @@ pub(super) fn check(
     let passed = checks.add("requests", || {
         drawn = draw(&mut one, &mut other)?;
         if drawn.requests == 0 {
-            return Err("it gives none".to_owned());
+            return Err("the generator produces no requests".to_owned());
         }
         in_words(&drawn)
     });
@@ -79,11 +79,11 @@ pub(super) fn check(
     }
     checks.add("same seed", || {
         if drawn.is_same {
-            return Ok("the same requests".to_owned());
+            return Ok("produces identical requests".to_owned());
         }
         Err(
-            "two instances with one seed give different requests, so that no run can be repeated: take every random \
-             choice from the seed"
+            "two instances with the same seed produce different requests, so runs are not reproducible; derive every \
+             random choice from the seed"
                 .to_owned(),
         )
     });
@@ -125,12 +125,12 @@ fn compare_times(parts: [(Vec<u64>, u64); 3]) -> Result<String, String> {
     let end_ns = parts.iter().map(|(_, end_ns)| *end_ns).min().unwrap_or(0);
     let [one, first, second] = parts.map(|(times, _)| times.partition_point(|at| *at < end_ns));
     let two = first + second;
-    let seen = format!("two threads send {two} requests in the time in which one sends {one}");
+    let seen = format!("two threads send {two} requests while one thread sends {one}");
     if 2 * two <= 3 * one {
         return Ok(seen);
     }
     Err(format!(
-        "{seen}: let each shard give its own part of the times, or leave `x-shares-schedule` out of the schema"
+        "{seen}; make each shard return only its share of the arrival times, or remove `x-shares-schedule` from the schema"
     ))
 }
 
@@ -141,22 +141,22 @@ fn text(error: PluginError) -> String {
 fn in_words(drawn: &Drawn) -> Result<String, String> {
     if drawn.waits_for_nothing {
         return Err(format!(
-            "after {} requests it gives empty batches, and does not say that it is done: set `done` in the last one (`finish` in Rust)",
-            drawn.requests
+            "after {} the generator returns only empty batches; set `done` in the last batch (`finish` in Rust)",
+            kperf_text::count(drawn.requests, "request")
         ));
     }
     let each_ns = drawn.in_calls.as_nanos() as u64 / u64::from(drawn.requests);
     let mut words = format!(
-        "{} in {} batches, {} each, {} the longest batch",
+        "{} in {}, {} per request, slowest batch {}",
         drawn.requests,
-        drawn.batches,
+        kperf_text::count_as(drawn.batches, "batch", "batches"),
         kperf_text::time(each_ns),
         kperf_text::time(drawn.longest.as_nanos() as u64)
     );
     let most = Limits::default().next_warn;
     if drawn.longest > most {
         words.push_str(&format!(
-            "; above {} ms it holds up the load",
+            "; batches slower than {} ms delay the load",
             most.as_millis()
         ));
     }

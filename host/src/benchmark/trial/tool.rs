@@ -42,10 +42,10 @@ pub(super) fn check(checks: &mut Checks, plugin: &Arc<Plugin>, config: &Value) {
             });
             match read {
                 Err(error) => Ok(format!("{}: {}", error.code, error.message)),
-                Ok(readings) => Err(format!(
-                    "it reads {} numbers where there are none",
-                    readings.len()
-                )),
+Ok(readings) => Err(format!(
+"the tool returns {} for output that contains no result; return an error instead",
+kperf_text::count(readings.len(), "reading")
+)),
             }
         });
     }

@@ -24,11 +24,11 @@ impl BenchArgs {
         let mut command = Self::augment_args(Command::new("bench")).bin_name("kperf-host bench");
         let message = match first {
             Some(flag) => format!(
-                "unexpected argument '{}' before the scenario's name; flags of a scenario go after it",
+                "unexpected argument '{}' before the scenario name; scenario flags must come after it",
                 flag.display()
             ),
             None => format!(
-                "which scenario? There are {}. (--sim goes after it)",
+                "missing scenario name; available scenarios: {} (put --sim after the name)",
                 SCENARIOS.join(", ")
             ),
         };
@@ -45,7 +45,7 @@ impl Args for BenchArgs {
             .trailing_var_arg(true)
             .allow_hyphen_values(true)
             .value_parser(ValueParser::os_string())
-            .help("A scenario of kperf's, or a path to a benchmark component; then its own flags (see `bench NAME --help`), and any of those below");
+            .help("A kperf scenario or the path of a benchmark component, followed by its flags (see `bench NAME --help`) and any of the options below");
         let examples = format!(
             "Scenarios:\n  {}\n\nExamples:\n  \
              kperf-host bench node10_job1_pod100 --sim --total 200\n  \

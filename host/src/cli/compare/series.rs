@@ -7,13 +7,7 @@ use super::text::value;
 use crate::cli::table::table;
 
 const COLUMNS: [&str; 7] = [
-    "number",
-    "over time",
-    "since",
-    "before",
-    "after",
-    "change",
-    "verdict",
+    "metric", "trend", "since", "before", "after", "change", "result",
 ];
 /// Maximum number of metrics in the table.
 const MOST: usize = 12;
@@ -79,14 +73,19 @@ fn others(history: &History) -> Vec<String> {
     let mut lines = Vec::new();
     if let Some(more @ 1..) = changed.len().checked_sub(MOST) {
         lines.push(format!(
-            "{more} more changed; all are in --output json=FILE"
+            "{} changed; use --output json=FILE for the full list",
+            kperf_text::count(more, "more metric")
         ));
     }
     match (others.len(), open) {
         (0, _) => {}
-        (same, 0) => lines.push(format!("no change in {same} more")),
+        (same, 0) => lines.push(format!(
+            "no change in {}",
+            kperf_text::count(same, "more metric")
+        )),
         (same, open) => lines.push(format!(
-            "no change in {same} more, but {open} of them vary too much to tell"
+            "no change in {} ({open} inconclusive because of high variance)",
+            kperf_text::count(same, "more metric")
         )),
     }
     lines

@@ -28,7 +28,7 @@ pub(super) fn read(
     let is_before = |run: &&Report| before.iter().any(|one| one.run_id == run.run_id);
     if let Some(both) = after.iter().find(is_before) {
         let name = both.label("file").unwrap_or_default();
-        bail_usage!("{name}: the same run is on both sides");
+        bail_usage!("{name}: the same run is listed both before and after the change");
     }
     Ok((before, after))
 }
@@ -60,7 +60,7 @@ fn reports(
             .or_exit(Exit::Usage)?;
         if reports.iter().any(|known| known.run_id == report.run_id) {
             bail_usage!(
-                "{}: the run {} is there twice, and would count twice",
+                "{}: duplicate report for run {}; pass each run only once",
                 path.display(),
                 report.run_id
             );
@@ -76,10 +76,13 @@ fn report(path: &Path) -> anyhow::Result<Report> {
     let text = file::read(path, Kind::REPORT).map_err(|error| error.problem)?;
     let report: Report = serde_json::from_str(&text)?;
     if report.schema != SCHEMA {
-        bail!("its format is `{}`, and not `{SCHEMA}`", report.schema);
+        bail!(
+            "unsupported report schema `{}`; expected `{SCHEMA}`",
+            report.schema
+        );
     }
     if report.phases.is_empty() && report.distributions.is_empty() {
-        bail!("nothing was measured in it");
+        bail!("the report contains no measurements");
     }
     Ok(report)
 }

@@ -9,12 +9,12 @@ use kperf_text::Page;
 use crate::cli::table::table;
 
 const COLUMNS: [&str; 6] = [
-    "number",
+    "metric",
     "before",
     "after",
     "change",
-    "at least 95 % sure",
-    "verdict",
+    "95 % confidence interval",
+    "result",
 ];
 /// Number of visible rows in a Markdown table. The remaining rows are collapsed.
 const SEEN: usize = 12;

@@ -38,10 +38,10 @@ pub(super) fn add(
     let there = sets.first().map_or(spec.total, |set| set.total);
     let more = match there.saturating_sub(spec.total) {
         0 => String::new(),
-        more => format!(" ({more} more than asked for were there already)"),
+        more => format!(" ({more} more than requested already existed)"),
     };
     steps.say(&format!(
-        "{what}: {there} are there, in namespace {}{more}",
+        "{what}: {there} present in namespace {}{more}",
         spec.namespace
     ));
     Ok(Exit::Success)
@@ -72,7 +72,7 @@ pub(super) fn delete(
             ))
             .map_err(failed)?;
         steps.say(&match deleted {
-            0 => format!("{what}: nothing of it is in namespace {namespace}"),
+            0 => format!("{what}: not found in namespace {namespace}"),
             _ => format!("{what}: {deleted} deleted"),
         });
     }

@@ -60,7 +60,9 @@ pub fn run(mut args: LaunchArgs, live: &Live) -> Result<Exit, Failed> {
         writable(&args.output_directory).or_exit(Exit::Usage)?;
     }
     if args.target.sim.is_some() {
-        bail_usage!("--sim: the simulator runs no pods; `net run` measures on this machine");
+        bail_usage!(
+            "--sim is not supported: the simulator does not run pods; use `net run` to measure on this machine"
+        );
     }
     let Connected {
         cluster,
@@ -104,7 +106,7 @@ async fn preflight(
     match check_rights(cluster, &spec.namespace).await {
         // A missing permission then surfaces when the first request is denied.
         Err(LaunchError::Api { failure, .. }) if failure.code == Code::NoSuchKind => {
-            live.say("the server cannot be asked about rights");
+            live.say("skipping the permission check: the server does not support access reviews");
         }
         checked => checked?,
     }
@@ -113,7 +115,7 @@ async fn preflight(
     let least = if spec.workers_per_node > 1 { 1 } else { 2 };
     choice.enough(least, selector)?;
     for node in &choice.left_out {
-        live.say(&format!("node {} is left out: {}", node.name, node.reason));
+        live.say(&format!("skipping node {}: {}", node.name, node.reason));
     }
     spec.nodes = deployment::named_nodes(choice.nodes, measurement);
     Ok(spec.check()?)
@@ -127,7 +129,7 @@ fn failed(error: LaunchError, target: &str) -> Failed {
 /// Generates the run's certificates. They are not left on the local disk.
 fn credentials() -> Result<Credentials, Failed> {
     let folder = tempfile::tempdir()
-        .context("cannot make a folder for the certificates")
+        .context("cannot create a temporary directory for the certificates")
         .or_exit(Exit::Failure)?;
     let certificates = RunCertificates::create(folder.path()).or_exit(Exit::Failure)?;
     Credentials::in_directory(certificates.directory())
@@ -139,7 +141,7 @@ fn credentials() -> Result<Credentials, Failed> {
 fn writable(directory: &Path) -> anyhow::Result<()> {
     let failed = || {
         format!(
-            "cannot write to {}; choose another place for the results with --output-directory",
+            "cannot write to {}; choose another results directory with --output-directory",
             directory.display()
         )
     };
@@ -262,10 +264,10 @@ pub enum PullPolicy {
 
 fn help() -> String {
     format!(
-        "Paths of the traffic:
-  pod      from pod to pod by the pod's address; what is measured without --path
-  service  by the name of a Service of the server, where the tool's ports are fixed
-  host     between pods in the network of their nodes, beside the others, to compare with
+        "Network paths:
+  pod      pod to pod, by pod IP; the default without --path
+  service  through a Service in front of the server, for tools with fixed ports
+  host     between additional pods in the host network, as a baseline
 
 {TOLERANCES}
 Examples:
@@ -274,7 +276,7 @@ Examples:
   kperf-host net launch --benchmark iperf3-tcp --worker-image IMAGE --tolerance 'pod within 10% of host'
   kperf-host net launch --benchmark ./nuttcp.wasm --allow nuttcp --worker-image IMAGE --output json=net.json
 
-Needs the rights to make a namespace and what is in it; what is missing is said before anything is created.
+Requires permission to create a namespace and its objects. Missing permissions are reported before anything is created.
 "
     )
 }

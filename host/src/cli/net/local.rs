@@ -54,9 +54,9 @@ pub fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
 }
 
 #[derive(Debug, Args)]
-#[command(after_long_help = format!("Paths on this machine: loopback (IPv4, the default) and loopback6 (IPv6).
+#[command(after_long_help = format!("Local network paths: loopback (IPv4, the default) and loopback6 (IPv6).
 
-On macOS, a worker that is killed with SIGKILL leaves its measuring program behind: end that one too.
+On macOS, killing a worker with SIGKILL leaves its measurement tool running: kill the tool too.
 
 {TOLERANCES}
 Examples:
@@ -97,11 +97,11 @@ fn measure(
     live: &Live,
 ) -> Result<NetworkRun, Failed> {
     let temporary = tempfile::tempdir()
-        .context("cannot make a folder for the run")
+        .context("cannot create a temporary directory for the run")
         .or_exit(Exit::Failure)?;
     let directory = args.state.as_deref().unwrap_or(temporary.path());
     let binary = std::env::current_exe()
-        .context("cannot find this program")
+        .context("cannot determine the path of the kperf-host executable")
         .or_exit(Exit::Failure)?;
     let shown = TaskProgress::new(live, &prepared.main_metric);
     let options = OrchestratorOptions {

@@ -20,12 +20,12 @@ use crate::{
 /// Help text for the tolerance syntax.
 pub const TOLERANCES: &str = "Tolerances between paths:
   PATH [METRIC] within N% of PATH
-  The mean of the first path may be at most N % worse than that of the second,
-  for each pair and each set of parameters. Of bandwidths and rates more is better,
-  of times, counts and ratios less. Without METRIC it is the tool's main metric.
-  Where no worker has both paths (pod and host), pairs of the same two nodes are
-  compared. What was not measured is not within any tolerance, and 100 % or more
-  is none where more is better. Misses end the command with code 3.
+  The mean of the first path may be at most N % worse than the mean of the second,
+  for each pair and each set of parameters. Higher is better for bandwidths and rates,
+  lower for latencies, counts and ratios. METRIC defaults to the tool's main metric.
+  If no worker has both paths (pod and host), pairs on the same two nodes are
+  compared. A missing measurement fails any tolerance. If higher is better, N must
+  be below 100. The exit code is 3 if a tolerance is exceeded.
 ";
 
 /// Measurement flags.
@@ -90,7 +90,7 @@ pub struct PairArgs {
 
 /// Pass/fail criteria.
 #[derive(Clone, Debug, Default, Args)]
-#[command(next_help_heading = "Limits")]
+#[command(next_help_heading = "Thresholds")]
 pub struct LimitArgs {
     /// Pass/fail threshold that determines the exit code: METRIC OP LIMIT, for example
     /// `network_bandwidth_bits_per_second >= 1000000000`. Repeatable.
@@ -144,12 +144,12 @@ impl PairArgs {
 /// Parses `KEY=A,B,…`. Each value is parsed as JSON if possible, and is a string otherwise.
 fn axis(text: &str) -> anyhow::Result<Axis> {
     let Some((key, values)) = text.split_once('=').filter(|(key, _)| !key.is_empty()) else {
-        bail!("not KEY=A,B,…");
+        bail!("expected KEY=A,B,…");
     };
     let values = split(values)
         .map(|value| {
             if value.trim().is_empty() {
-                bail!("an empty value; write KEY=A,B,…");
+                bail!("empty value; expected KEY=A,B,…");
             }
             let as_json = serde_json::from_str(value);
             Ok(as_json.unwrap_or_else(|_| Value::String(value.to_owned())))

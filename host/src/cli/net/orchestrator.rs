@@ -51,7 +51,7 @@ pub fn run(args: &OrchestratorArgs, live: &Live) -> Result<Exit, Failed> {
     waiter
         .wait(end.hand_over(publisher))
         .or_exit(Exit::Output)?;
-    live.say(&format!("handed over to {place}"));
+    live.say(&format!("published the results to {place}"));
     Ok(Exit::Success)
 }
 
@@ -117,13 +117,13 @@ fn measured(
 
 #[derive(Debug, Args)]
 #[command(
-    after_long_help = "`net launch` starts this in a cluster. By hand, on machines of your own:
+    after_long_help = "`net launch` starts the orchestrator in a cluster. To start it manually on your own machines:
   kperf-host net orchestrator --config measurement.yaml --listen 0.0.0.0:6000 --tls certificates --state state \\
       --workers 3 --results results.json
   kperf-host net worker --orchestrator HOST:6000 --name $(hostname) --node $(hostname) --address host=ADDRESS \\
-      --tls certificates                # ca.pem, worker.pem and worker.key from the orchestrator's folder
+      --tls certificates                # ca.pem, worker.pem and worker.key from the orchestrator's directory
 
-What is measured, as a file (YAML or JSON; only `benchmark` has to be there):
+Measurement file (YAML or JSON; only `benchmark` is required):
   benchmark: iperf3-tcp
   parameters: {durationSeconds: 5}
   vary: [{parameter: streams, values: [1, 4]}]
@@ -131,7 +131,7 @@ What is measured, as a file (YAML or JSON; only `benchmark` has to be there):
   pairs: {placements: [other-node], paths: [host]}
   thresholds: [network_bandwidth_bits_per_second >= 1000000000]
 
-With --results-to the exit code is 0 when everything was handed over, whatever came out: who gets it judges.
+With --results-to, the exit code is 0 once the outcome is published, even if the run failed: the receiver evaluates it.
 "
 )]
 pub struct OrchestratorArgs {
@@ -189,7 +189,7 @@ fn certificates(directory: &Path, live: &Live) -> Result<RunCertificates, Failed
     }
     let made = RunCertificates::create(directory).or_exit(Exit::Usage)?;
     live.say(&format!(
-        "made certificates in {}; workers need ca.pem, worker.pem and worker.key of it",
+        "generated certificates in {}; workers need ca.pem, worker.pem and worker.key from this directory",
         directory.display()
     ));
     Ok(made)

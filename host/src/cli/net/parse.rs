@@ -26,7 +26,7 @@ pub(super) fn run(args: &ParseArgs) -> Result<Exit, Failed> {
         Some(command) => shlex::split(command)
             .ok_or_else(|| {
                 anyhow!(
-                    "{}: its quotes do not end",
+                    "{}: unterminated quote",
                     kperf_text::flag("--command", command)
                 )
             })

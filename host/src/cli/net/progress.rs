@@ -25,7 +25,7 @@ pub struct TaskProgress {
 impl TaskProgress {
     /// `main_metric` is the metric to print for each task.
     pub fn new(live: &Live, main_metric: &str) -> Self {
-        let bar = || Bar::new("[{bar:30}] {pos}/{len} {elapsed} (left {eta}) {msg}");
+        let bar = || Bar::new("[{bar:30}] {pos}/{len} {elapsed} (ETA {eta}) {msg}");
         Self {
             bar: (!live.is_plain()).then(bar),
             main_metric: main_metric.to_owned(),
@@ -62,7 +62,7 @@ impl TaskProgress {
                 }
             }
             (Progress::Lost { worker }, Some(bar)) => {
-                bar.say(&format!("worker {worker} is lost"));
+                bar.say(&format!("lost connection to worker {worker}"));
             }
         }
     }

@@ -50,13 +50,13 @@ fn measured(
     let shown = args.results.display();
     let file = ResultsFile::read(&args.results).or_exit(Exit::Usage)?;
     if file.results.is_empty() {
-        bail_usage!("{shown}: there are no tasks in it");
+        bail_usage!("{shown}: the results file contains no tasks");
     }
     let mut run = file.run();
     let Some(name) = &args.benchmark else {
         if file.is_foreign() {
             bail_usage!(
-                "{shown}: it does not say what its outputs mean; name their tool with --benchmark"
+                "{shown}: the file contains only raw tool output; specify the tool with --benchmark"
             );
         }
         return Ok((run, None));
@@ -65,7 +65,7 @@ fn measured(
     let name = result_name(&plugin);
     if !run.benchmark.is_empty() && run.benchmark != name {
         bail_usage!(
-            "{}: {shown} is of {}",
+            "{}: {shown} contains results of {}",
             flag("--benchmark", &name),
             run.benchmark
         );

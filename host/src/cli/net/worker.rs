@@ -26,7 +26,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
         .and_then(|(host, port)| Some((host.to_owned(), port.parse().ok()?)))
         .with_context(|| {
             format!(
-                "{}: not HOST:PORT",
+                "{}: expected HOST:PORT",
                 flag("--orchestrator", &args.orchestrator)
             )
         })
@@ -34,7 +34,7 @@ pub fn run(args: WorkerArgs) -> Result<Exit, Failed> {
     let addresses = each(&args.addresses, |text| {
         let (path, host) = text
             .split_once('=')
-            .with_context(|| format!("{}: not PATH=HOST", flag("--address", text)))?;
+            .with_context(|| format!("{}: expected PATH=HOST", flag("--address", text)))?;
         Ok(Address {
             path: path.to_owned(),
             host: host.to_owned(),

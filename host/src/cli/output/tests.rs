@@ -67,6 +67,6 @@ fn bad_settings_say_why() {
         assign(&mut object, "a.b=1")
             .unwrap_err()
             .to_string()
-            .contains("no keys")
+            .contains("is not an object")
     );
 }

@@ -35,7 +35,7 @@ pub(super) fn run(args: &ComponentArgs) -> Result<Exit, Failed> {
         .or_exit(Exit::Usage)?;
     let project = args.module.parent().unwrap_or(Path::new(""));
     let component = component::of_core_module(&bytes, project)
-        .with_context(|| format!("{module} cannot become a plugin"))
+        .with_context(|| format!("cannot convert {module} into a plugin component"))
         .or_exit(Exit::Plugin)?;
     fs::write(&args.output, &component)
         .with_context(|| format!("cannot write {}", args.output.display()))

@@ -61,7 +61,7 @@ pub(super) fn entry(reference: &str) -> Result<Published, Failed> {
     let (plugin, found) = load(reference)?;
     let reference = (found.reference)
         .with_context(|| {
-            format!("{reference} is in no registry; `kperf-host plugin push` puts it into one")
+            format!("{reference} is not in a registry; publish it with `kperf-host plugin push`")
         })
         .or_exit(Exit::Usage)?;
     let wanted = Wanted::of(&plugin, false);
@@ -170,11 +170,11 @@ fn describe(plugin: &Plugin, found: &Found, wanted: &Wanted) -> Value {
 /// Describes the permissions that a plugin needs from the user, one per line.
 pub(super) fn asks_for(world: &str, grants: Option<&[Grant]>) -> Vec<String> {
     let line = match (world, grants) {
-        ("exporter", _) => "nothing; it writes where --output says",
-        ("tool", _) => "programs to run, which --allow must name",
-        ("benchmark", Some([])) => "nothing beyond namespaces of its own",
+        ("exporter", _) => "nothing; writes only to the --output destination",
+        ("tool", _) => "permission to run its programs (--allow)",
+        ("benchmark", Some([])) => "nothing outside its own namespaces",
         (_, Some([])) => "nothing",
-        (_, None) => "what its configuration says; `run` names the grants it needs",
+        (_, None) => "grants that depend on its configuration; `run` lists them",
         (_, Some(grants)) => {
             let line = |grant: &Grant| format!("{grant}  ({})", grant.in_words());
             return grants.iter().map(line).collect();
@@ -194,7 +194,7 @@ fn describe_text(plugin: &Plugin, found: &Found, wanted: &Wanted) -> String {
     asked.extend(wanted.malformed.iter().map(ToString::to_string));
     let asks_for = join(&asked);
     format!(
-        "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nasks for   {asks_for}\n",
+        "{} {}\n  {}\n\nworld      {}\nfrom       {from}\nsha256     {}\nsize       {}\nexports    {}\nimports    {}\nrequires   {asks_for}\n",
         info.name,
         info.version,
         info.summary,
@@ -229,7 +229,7 @@ fn configuration(plugin: &Plugin) -> String {
         ));
     }
     if let Some(default) = schema.get("default") {
-        text.push_str(&format!("\nused when none is given\n  {default}\n"));
+        text.push_str(&format!("\ndefault configuration\n  {default}\n"));
     }
     text
 }

@@ -18,8 +18,8 @@ pub(super) fn run(args: &NewArgs) -> Result<Exit, Failed> {
     let Some(template) = of_language.iter().find(|one| one.world == world) else {
         let worlds: Vec<&str> = of_language.iter().map(|one| one.world).collect();
         let message = format!(
-            "there is no template for this world in this language yet; in {language} there is one for: {}. The interface is \
-             the same for all: a new project has it in `wit`",
+            "no {world} template exists for {language} yet; available for {language}: {}. All languages use the same \
+                 interface, which every new project has in its `wit` directory",
             worlds.join(", ")
         );
         return Err(anyhow!(message)).or_exit(Exit::Usage);
@@ -30,10 +30,10 @@ pub(super) fn run(args: &NewArgs) -> Result<Exit, Failed> {
         .unwrap_or_else(|| PathBuf::from(&args.name));
     let written = template
         .write(&dir, &args.name)
-        .with_context(|| format!("cannot make the project {}", dir.display()))
+        .with_context(|| format!("cannot create the project {}", dir.display()))
         .or_exit(Exit::Usage)?;
     terminal::say(format_args!(
-        "{} files in {dir}. {dir}/README.md has the commands that build and use it.",
+        "created {} files in {dir}; see {dir}/README.md for how to build and use the plugin",
         written.len(),
         dir = dir.display(),
     ));

@@ -39,18 +39,16 @@ pub(super) fn run(args: &SearchArgs) -> Result<Exit, Failed> {
         writeln!(page, "from       {}", one.reference);
         writeln!(page, "sha256     {}", one.sha256);
         for line in inspect::asks_for(&one.world, one.grants.as_deref()) {
-            writeln!(page, "asks for   {line}");
+            writeln!(page, "requires   {line}");
         }
         writeln!(page);
     }
     for one in bundled {
-        writeln!(page, "bundled    {}: {}", one.name, one.summary);
+        writeln!(page, "built-in   {}: {}", one.name, one.summary);
     }
     terminal::print(&page.into_text(), false)?;
     if published.is_empty() {
-        terminal::say(
-            "no published plugin was found; `kperf-host plugin new` starts one of your own",
-        );
+        terminal::say("no published plugin found; create your own with `kperf-host plugin new`");
     }
     Ok(Exit::Success)
 }
@@ -84,7 +82,7 @@ fn check(published: &[Published]) -> Exit {
     let mut exit = Exit::Success;
     for listed in published {
         match compare(listed) {
-            Ok(()) => terminal::say(format_args!("plugin {}: as listed", listed.name)),
+            Ok(()) => terminal::say(format_args!("plugin {}: matches its entry", listed.name)),
             Err(error) => {
                 terminal::say(format_args!("plugin {}: {error:#}", listed.name));
                 exit = Exit::Plugin;
@@ -97,11 +95,14 @@ fn check(published: &[Published]) -> Exit {
 
 fn compare(listed: &Published) -> anyhow::Result<()> {
     let real = inspect::entry(&listed.reference).map_err(|failed| failed.error);
-    let (listed, real) = (json!(listed), json!(real.context("it cannot be had")?));
+    let (listed, real) = (
+        json!(listed),
+        json!(real.context("cannot load the plugin")?),
+    );
     for (key, value) in listed.as_object().into_iter().flatten() {
         if real[key] != *value {
             bail!(
-                "`{key}` is {value} in the list, and {} in the plugin",
+                "`{key}` is {value} in the list, but {} in the plugin",
                 real[key]
             );
         }

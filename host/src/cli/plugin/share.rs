@@ -72,7 +72,7 @@ pub(super) fn pull(args: &PullArgs) -> Result<Exit, Failed> {
 pub(super) fn push(args: &PushArgs) -> Result<Exit, Failed> {
     if args.reference.tag.is_none() {
         return Err(anyhow!(
-            "{}: name a tag; the digest comes from the content",
+            "{}: a tag is required; the digest is computed from the content",
             args.reference
         ))
         .or_exit(Exit::Usage);
@@ -100,13 +100,9 @@ pub(super) fn lock(args: &LockArgs) -> Result<Exit, Failed> {
         let count = lock_plugins_of(file, &mut plugins)?;
         let path = file.with_file_name(lock::NAME);
         terminal::say(format_args!(
-            "{}: {count} {} not come with kperf-host",
+            "{}: pinned {}",
             path.display(),
-            if count == 1 {
-                "plugin that does"
-            } else {
-                "plugins that do"
-            },
+            kperf_text::count(count, "third-party plugin"),
         ));
     }
     for name in &args.plugins {
@@ -140,7 +136,7 @@ fn lock_plugins_of(file: &Path, plugins: &mut Plugins) -> Result<usize, Failed> 
         _ => {
             let file = file.display();
             return Err(anyhow!(
-                "{file}: only load profiles and runner groups name plugins"
+                "{file}: expected a load profile or a runner group; other files do not reference plugins"
             ))
             .or_exit(Exit::Usage);
         }

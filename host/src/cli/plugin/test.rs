@@ -59,7 +59,7 @@ pub(super) fn run(args: &TestArgs) -> Result<Exit, Failed> {
   kperf-host plugin test target/wasm32-wasip2/release/hot_pods.wasm
   kperf-host plugin test hot_pods.wasm --set pods=3 --output junit=plugin.xml
 
-Nothing is sent anywhere. The exit code is 5 if a check fails.
+No requests are sent. The exit code is 5 if a check fails.
 ")]
 pub struct TestArgs {
     /// Plugin to test: a path or the name of a built-in plugin.

@@ -27,7 +27,7 @@ pub(super) fn run(
     let labels = labels(&args.labels)?;
     if let Some(flag) = args.load.given() {
         bail_usage!(
-            "{flag} is for loads of requests; {} is a benchmark, which is configured with --config and --set",
+            "{flag} applies only to load tests; {} is a benchmark, so configure it with --config and --set",
             plugin.info().name
         );
     }

@@ -34,19 +34,19 @@ impl RunArgs {
                 ];
                 if let Some((_, flag)) = given.iter().find(|(given, _)| *given) {
                     bail!(
-                        "{shown} is a load profile, which has no {flag}; --rate, --total and the like change it"
+                        "{shown} is a load profile, which does not support {flag}; override its values with load flags such as --rate and --total"
                     );
                 }
                 self.profile = Some(file);
                 Ok(())
             }
             FileKind::RunnerGroup => bail!(
-                "{shown} is a runner group: `kperf-host rg run {}` runs it, with --local on this machine",
+                "{shown} is a runner group; run it with `kperf-host rg run {}`, and add --local to run it on this machine",
                 flag("--runnergroup", &shown)
             ),
-            FileKind::Suite(_) => bail!("{shown} is a suite, which cannot be part of another"),
+            FileKind::Suite(_) => bail!("{shown} is a suite, and suites cannot be nested"),
             FileKind::Rules => bail!(
-                "{shown} has rules about metrics: `kperf-host audit {}` checks them",
+                "{shown} contains Prometheus queries; evaluate them with `kperf-host audit {}`",
                 flag("--queries", &shown)
             ),
         }
@@ -68,7 +68,10 @@ impl RunArgs {
             .collect();
         for path in &self.variables {
             let Some(into) = &workload.variables else {
-                bail!("a {} has no templates that take --variables", workload.name);
+                bail!(
+                    "--variables is not supported for a {}: it has no templates",
+                    workload.name
+                );
             };
             sets.extend(of_file(path, into, workload.rules)?);
         }
@@ -129,7 +132,7 @@ impl RunArgs {
         let whole = (file.canonicalize()?, folder.canonicalize()?);
         let below = whole.0.strip_prefix(&whole.1).map_err(|_| {
             let folder = flag("--files", folder.display());
-            anyhow!("{} does not lie below {folder}", file.display())
+            anyhow!("{} is not inside {folder}", file.display())
         })?;
         Ok(Value::from(below.to_string_lossy()))
     }
@@ -197,7 +200,7 @@ fn of_file(path: &Path, into: &str, rules: Rules) -> anyhow::Result<Vec<String>>
             .map(|(name, value)| format!("{into}.{name}={value}"))
             .collect()),
         _ => bail!(
-            "{}: give `NAME: value`",
+            "{}: expected a mapping of `NAME: value` entries",
             flag("--variables", path.display())
         ),
     }

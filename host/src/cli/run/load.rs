@@ -30,7 +30,7 @@ pub(super) fn run(
     let labels = labels(&args.labels)?;
     if let Some(flag) = args.benchmark.given() {
         return Err(anyhow!(
-            "{flag} is for benchmarks; this is a load of requests"
+            "{flag} applies only to benchmarks, not to load tests"
         ))
         .or_exit(Exit::Usage);
     }
@@ -80,7 +80,7 @@ pub(super) fn run(
         if !args.target.is_offline {
             run::preview_load(&job, &specs)?;
         }
-        live.say("this can be sent; it was a dry run");
+        live.say("dry run: the load is valid and was not started");
         return Ok(Exit::Success);
     }
     run::run_load(job, &specs, live)
@@ -93,11 +93,11 @@ fn no_rate(args: &RunArgs, plugins: &mut Plugins) -> anyhow::Error {
     let has_speed =
         plugin.is_ok_and(|one| one.info().config_schema["properties"]["speed"].is_object());
     let instead = if has_speed {
-        "--speed 0.1 sends them ten times as slowly".to_owned()
+        "use --speed instead, for example --speed 0.1 for a tenth of the speed".to_owned()
     } else {
-        format!("`kperf-host plugin inspect {name}` shows what can be set")
+        format!("see `kperf-host plugin inspect {name}` for its settings")
     };
-    anyhow!("--rate: the plugin {name} gives its requests times of their own; {instead}")
+    anyhow!("--rate is not supported: plugin {name} schedules its own requests; {instead}")
 }
 
 /// Registers the run's credentials before the first plugin is opened. Plugins may read files immediately, and files
@@ -114,7 +114,7 @@ fn check_limits(job: &Job) -> anyhow::Result<()> {
     if let Some(source) = &job.prometheus {
         if source.queries.queries.is_empty() {
             bail!(
-                "--prometheus: say with --queries FILE what to ask; only benchmarks ask by themselves"
+                "--prometheus requires --queries FILE for a load test; only benchmarks have their own queries"
             );
         }
         return Ok(());

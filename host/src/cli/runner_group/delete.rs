@@ -18,7 +18,7 @@ pub(super) fn run(args: &DeleteArgs, live: &Live) -> Result<Exit, Failed> {
     let namespace = &args.place.namespace;
     let groups = named(&connected, namespace, &args.groups)?;
     if groups.is_empty() {
-        live.say(&format!("there are no runner groups in {namespace}"));
+        live.say(&format!("no runner groups found in namespace {namespace}"));
     }
     let Connected {
         waiter, cluster, ..

@@ -17,7 +17,7 @@ use crate::{
 pub(super) fn connect(args: &TargetArgs) -> Result<Connected, Failed> {
     if args.sim.is_some() {
         bail_usage!(
-            "the simulator runs no pods; --sim goes with `rg run --local N`, or start `kperf-host sim` and give its kubeconfig"
+            "the simulator does not run pods; use --sim with `rg run --local N`, or start `kperf-host sim` and pass its kubeconfig"
         );
     }
     cluster::connect(args, Waiter::with_threads(2).or_exit(Exit::Failure)?)
@@ -36,12 +36,14 @@ pub(super) fn named(
     let mut groups = Vec::with_capacity(names.len());
     for name in names {
         let Some(group) = found.iter().find(|group| group.name == *name) else {
-            let there: Vec<&str> = found.iter().map(|group| group.name.as_str()).collect();
-            let there = match there.as_slice() {
-                [] => "is none".to_owned(),
-                there => format!("are {}", there.join(", ")),
+            let available: Vec<&str> = found.iter().map(|group| group.name.as_str()).collect();
+            let available = match available.as_slice() {
+                [] => "none".to_owned(),
+                available => available.join(", "),
             };
-            bail_usage!("there is no runner group {name} in {namespace}; there {there}");
+            bail_usage!(
+                "runner group {name} not found in namespace {namespace}; available groups: {available}"
+            );
         };
         groups.push(group.clone());
     }

@@ -36,7 +36,7 @@ pub(super) fn run(args: &ResultArgs, live: &Live) -> Result<Exit, Failed> {
     let namespace = &args.place.namespace;
     let groups = named(&connected, namespace, &args.groups)?;
     if groups.is_empty() {
-        bail_usage!("there are no runner groups in {namespace}; `rg run` makes one");
+        bail_usage!("no runner groups found in namespace {namespace}; create one with `rg run`");
     }
     let names: Vec<&str> = groups.iter().map(|group| group.name.as_str()).collect();
     check_outputs(&args.output, &names, &mut plugins)?;
@@ -77,7 +77,7 @@ pub(super) fn check_outputs(
     let shared = args.outputs.iter().find(|text| !text.contains("{group}"));
     match shared {
         Some(text) if groups > 1 => Err(anyhow!(
-                "{}: {groups} runner groups would write to the same place; put {{group}} into the destination, as in --output json=result-{{group}}.json",
+                "{}: {groups} runner groups would write to the same destination; add {{group}} to it, as in --output json=result-{{group}}.json",
                 kperf_text::flag("--output", crate::cli::usage::redact_urls(text))
             )).or_exit(Exit::Usage),
         _ => Ok(()),
@@ -204,7 +204,7 @@ fn of_all(observed: &Observed, outcomes: &[Result<Outcome, Failed>]) -> ServerRe
     if outcomes.len() > 1 && !server.metrics.is_empty() {
         server.findings.push(report::Finding::info(
             "server/of-all-groups",
-            "the server's numbers are of all runner groups together".to_owned(),
+            "server metrics cover all runner groups combined".to_owned(),
         ));
     }
     server
@@ -237,7 +237,7 @@ fn print(
     let count = outcome.plan.count;
     if outputs.raw_data && !outcome.plan.raw_data {
         live.say(&format!(
-            "runner group {name} was run without --raw-data: its reports hold no single requests"
+            "runner group {name} ran without --raw-data, so its reports contain no per-request data"
         ));
     }
     let mut report = outcome.into_report()?;
@@ -248,7 +248,7 @@ fn print(
     let outputs = output::prepare(&of_group(outputs, name), plugins)?;
     let report = report.report;
     let missing = (missing > 0).then(|| {
-        format!("{missing} of {count} runners of group {name} are missing in this result")
+        format!("the result of runner group {name} is missing {missing} of {count} runners")
     });
     if let Some(missing) = &missing {
         live.say(missing);

@@ -31,7 +31,7 @@ use crate::{
 pub(super) fn run(args: &RunArgs, live: &Live) -> Result<Exit, Failed> {
     if args.server.when()?.asked() && !args.wait && args.local.is_none() {
         bail_usage!(
-            "nobody is there to ask the server once the runners are over; add --wait to --server-metrics"
+            "--server-metrics requires --wait or --local: this process must keep running to scrape the server"
         );
     }
     let uris = each(&args.groups, |text| Ok(text.parse::<SpecUri>()?))?;
@@ -114,7 +114,7 @@ fn prepared(
         live.warn_all(&group.warnings);
         if groups.iter().any(|other| other.name == group.name) {
             bail_usage!(
-                "two runner groups are called {}; give one of them another `name` in its file",
+                "duplicate runner group name {}; set a different `name` in one of the files",
                 group.name
             );
         }
@@ -209,12 +209,12 @@ fn say_started(
         match started {
             Ok(started) => {
                 live.say(&format!(
-                    "runner group {} is made in {namespace}: {} runners, run {}; their account may: {}",
-                    group.name,
-                    group.bundle.plan.count,
-                    group.run(),
-                    access::listed(&group.grants).unwrap_or_else(|| "nothing".to_owned())
-                ));
+"created runner group {} in namespace {namespace}: {}, run {}; service account permissions: {}",
+group.name,
+kperf_text::count(group.bundle.plan.count, "runner"),
+group.run(),
+access::listed(&group.grants).unwrap_or_else(|| "none".to_owned())
+));
                 running.push((group.name.clone(), started));
             }
             Err(failed) => {
@@ -226,7 +226,7 @@ fn say_started(
     match failure {
         None => Ok(running),
         Some(exit) => Err(anyhow!(
-            "{} of {} runner groups could not be made; the others run",
+            "cannot create {} of {} runner groups; any others keep running",
             groups.len() - running.len(),
             groups.len()
         ))
@@ -239,8 +239,8 @@ fn say_started(
 fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
     if let Some(account) = &file.service_account {
         bail!(
-            "the file in the cluster asks for the service account {account}; to allow that, save the file, and name it \
-             in place of the ConfigMap"
+            "the group file in the ConfigMap requests service account {account}; to allow this, save it as a local file \
+             and pass that file instead"
         );
     }
     let granted = &args.grants.grants;
@@ -257,7 +257,7 @@ fn confirmed(file: &GroupFile, args: &RunArgs) -> anyhow::Result<()> {
         return Ok(());
     }
     bail!(
-        "the file in the cluster asks for more than a ConfigMap may; to allow it, add {}",
+        "the group file in the ConfigMap requests grants or an image that you must confirm; to allow this, add {}",
         flags.join(" ")
     )
 }

@@ -1,7 +1,7 @@
 use super::*;
 
 fn token(args: &TargetArgs) -> Option<String> {
-    match args.source(Some("of the environment".to_owned())) {
+    match args.source(Some("env-token".to_owned())) {
         Ok(TargetSource::Server(flags)) => flags.token,
         other => panic!("{other:?}"),
     }
@@ -13,12 +13,12 @@ fn the_token_of_the_environment_is_only_for_a_server_without_one() {
         server: Some("https://127.0.0.1:1".to_owned()),
         ..TargetArgs::default()
     };
-    assert_eq!(token(&server).as_deref(), Some("of the environment"));
+    assert_eq!(token(&server).as_deref(), Some("env-token"));
     let flag = TargetArgs {
-        token: Some("of the flag".to_owned()),
+        token: Some("flag-token".to_owned()),
         ..server.clone()
     };
-    assert_eq!(token(&flag).as_deref(), Some("of the flag"));
+    assert_eq!(token(&flag).as_deref(), Some("flag-token"));
     let file = TargetArgs {
         token_file: Some("token".into()),
         ..server

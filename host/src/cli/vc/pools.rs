@@ -45,9 +45,15 @@ pub(super) fn add(
             .map_err(node_pool::failed)?;
         let (name, nodes) = (&spec.name, spec.nodes);
         steps.say(&match (added.existed, added.created) {
-            (true, 0) => format!("nodepool {name}: was there; {nodes} nodes are ready"),
+            (true, 0) => format!(
+                "nodepool {name}: already exists, {} ready",
+                kperf_text::count(nodes, "node")
+            ),
             (_, created) => {
-                format!("nodepool {name}: {created} nodes created, {nodes} are ready")
+                format!(
+                    "nodepool {name}: {} created, {nodes} ready",
+                    kperf_text::count(created, "node")
+                )
             }
         });
     }
@@ -71,11 +77,12 @@ pub(super) fn delete(args: &DeleteArgs, live: &Live) -> Result<Exit, Failed> {
             .map_err(node_pool::failed)?;
         steps.say(&if deleted.existed {
             format!(
-                "nodepool {name}: deleted {} nodes and {} pods on them",
-                deleted.nodes, deleted.pods
+                "nodepool {name}: deleted {} and {}",
+                kperf_text::count(deleted.nodes, "node"),
+                kperf_text::count(deleted.pods, "pod")
             )
         } else {
-            format!("nodepool {name}: nothing of it is there")
+            format!("nodepool {name}: not found")
         });
     }
     Ok(Exit::Success)

@@ -11,7 +11,7 @@ fn one_instance_is_enough_but_on_eks() {
     };
     let cli = Cli::try_parse_from(["kperf-host", "warmup"]).unwrap();
     let Command::Warmup(mut args) = cli.command else {
-        panic!("another command");
+        panic!("expected the warmup command");
     };
     assert!(args.is_ready(&cores(&[Some(2), Some(8)])));
     assert!(!args.is_ready(&cores(&[Some(7), None])));

@@ -7,7 +7,7 @@ fn durations() {
     assert_eq!(duration("0"), Ok(Duration::ZERO));
     assert_eq!(seconds_or_duration("60"), Ok(Duration::from_secs(60)));
     assert!(duration("60").unwrap_err().contains("no unit"));
-    assert!(duration("6 parsecs").unwrap_err().contains("not a unit"));
+    assert!(duration("6 parsecs").unwrap_err().contains("unknown unit"));
     assert!(duration("").is_err());
     for text in ["1e19", "1e300", "inf", "4000000000"] {
         let error = seconds_or_duration(text).unwrap_err();

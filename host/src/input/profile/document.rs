@@ -33,7 +33,7 @@ impl Document {
         };
         let (value, located) = read_merged(text, lenient).map_err(in_file)?;
         let warnings = located.twice.iter();
-        let warnings = warnings.map(|twice| in_file(given_twice(twice, "this one counts")));
+        let warnings = warnings.map(|twice| in_file(given_twice(twice, "the last value is used")));
         Ok(Self {
             file: file.to_owned(),
             value,
@@ -107,7 +107,7 @@ fn read_merged(text: &str, lenient: bool) -> Result<(Yaml, Located), Problem> {
     // kperf merges duplicate mappings into a mapping that the user did not write, so reject them even in lenient mode.
     let mut refused = located.twice.iter();
     if let Some(twice) = refused.find(|twice| !lenient || twice.are_maps) {
-        return Err(given_twice(twice, "keep one of them"));
+        return Err(given_twice(twice, "remove one of them"));
     }
     let no_values = |error: serde_yaml::Error| Problem::of_flags("", error.to_string());
     let mut value: Yaml = if located.twice.is_empty() {
@@ -123,7 +123,7 @@ fn read_merged(text: &str, lenient: bool) -> Result<(Yaml, Located), Problem> {
 
 fn given_twice(twice: &Twice, so: &str) -> Problem {
     let message = format!(
-        "stands there twice, first in line {}; {so}",
+        "duplicate key, first defined on line {}; {so}",
         twice.first_line
     );
     Problem {
@@ -192,7 +192,7 @@ pub(super) fn to_json(path: &str, value: &Yaml) -> Result<Value, (String, String
                 let Yaml::String(key) = key else {
                     return Err((
                         path.to_owned(),
-                        "has a key that is no text; put it in quotes".to_owned(),
+                        "has a key that is not a string; put the key in quotes".to_owned(),
                     ));
                 };
                 object.insert(key.clone(), to_json(&locate::child(path, key), value)?);

@@ -55,7 +55,7 @@ impl<'a> Reader<'a> {
             }
             all_known = false;
             let meant = closest(&name, known.iter().copied()).map_or_else(
-                || format!("known are {}", known.join(", ")),
+                || format!("expected one of: {}", known.join(", ")),
                 |meant| format!("did you mean `{meant}`?"),
             );
             let path = locate::child(path, &name);
@@ -86,7 +86,7 @@ impl<'a> Reader<'a> {
                 })
             }
             other => {
-                self.problem(&path, format!("must be text, not {}", what(other)));
+                self.problem(&path, format!("must be a string, not {}", what(other)));
                 None
             }
         }
@@ -105,10 +105,7 @@ impl<'a> Reader<'a> {
             _ => None,
         };
         if whole.is_none() {
-            self.problem(
-                &path,
-                format!("must be a whole number, not {}", what(value)),
-            );
+            self.problem(&path, format!("must be an integer, not {}", what(value)));
         }
         whole
     }
@@ -158,12 +155,12 @@ pub(super) fn as_texts(value: &Yaml) -> Option<Vec<String>> {
 
 fn what(value: &Yaml) -> String {
     match value {
-        Yaml::Null => "nothing".into(),
+        Yaml::Null => "null".into(),
         Yaml::Bool(value) => value.to_string(),
         Yaml::Number(number) => number.to_string(),
-        Yaml::String(text) => format!("the text {:?}", text.chars().take(40).collect::<String>()),
+        Yaml::String(text) => format!("the string {:?}", text.chars().take(40).collect::<String>()),
         Yaml::Sequence(_) => "a list".into(),
         Yaml::Mapping(_) => "a mapping".into(),
-        Yaml::Tagged(tagged) => format!("something tagged {}", tagged.tag),
+        Yaml::Tagged(tagged) => format!("a value tagged {}", tagged.tag),
     }
 }

@@ -120,7 +120,7 @@ impl Reader<'_> {
         let Yaml::Mapping(top) = &document.value else {
             self.problem(
                 "",
-                "a runner group is a mapping with `count` and `loadProfile`",
+                "a runner group must be a mapping with `count` and `loadProfile`",
             );
             return None;
         };
@@ -157,7 +157,7 @@ impl Reader<'_> {
                 Some(Value::Array(tolerations)) => tolerations,
                 None => Vec::new(),
                 Some(_) => {
-                    self.problem("tolerations", "must be a list, as in a pod");
+                    self.problem("tolerations", "must be a list, as in a pod spec");
                     Vec::new()
                 }
             },
@@ -167,7 +167,7 @@ impl Reader<'_> {
                 Some(_) => {
                     self.problem(
                         "resources",
-                        "must be a mapping with `requests` and `limits`, as in a pod",
+                        "must be a mapping with `requests` and `limits`, as in a pod spec",
                     );
                     Value::Null
                 }
@@ -183,7 +183,7 @@ impl Reader<'_> {
 
     fn within(&mut self, key: &str, value: i64, least: i64, most: i64) -> u32 {
         if !(least..=most).contains(&value) {
-            self.problem(key, format!("must be from {least} to {most}: {value}"));
+            self.problem(key, format!("must be between {least} and {most}: {value}"));
         }
         u32::try_from(value.clamp(least, most)).unwrap_or(1)
     }
@@ -199,7 +199,7 @@ impl Reader<'_> {
             Some(_) => {
                 self.problem(
                     "nodeAffinity",
-                    "must be a mapping of labels, each with a list of values",
+                    "must be a mapping from label names to lists of values",
                 );
                 return Vec::new();
             }
@@ -220,7 +220,7 @@ impl Reader<'_> {
             None => return BTreeMap::new(),
             Some(Yaml::Mapping(entries)) => entries,
             Some(_) => {
-                self.problem("labels", "must be a mapping of texts");
+                self.problem("labels", "must be a mapping of strings");
                 return BTreeMap::new();
             }
         };
@@ -250,7 +250,7 @@ impl Reader<'_> {
         match as_texts(value) {
             Some(texts) if !texts.is_empty() => texts,
             _ => {
-                self.problem(path, "must be a list of texts");
+                self.problem(path, "must be a non-empty list of strings");
                 Vec::new()
             }
         }

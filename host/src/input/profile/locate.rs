@@ -117,12 +117,12 @@ pub(super) fn locate(text: &str) -> Result<Located, Refused> {
             }
             Event::Alias(anchor) => {
                 let Some((node, bytes)) = anchors.get(&anchor) else {
-                    return refuse("this alias stands within what it refers to");
+                    return refuse("recursive alias: it is inside the node that it refers to");
                 };
                 copied = copied.saturating_add(*bytes);
                 if copied > MAX_COPIED_BYTES {
                     return refuse(&format!(
-                        "its aliases make this text larger than {} MiB",
+                        "the document is larger than {} MiB when its aliases are expanded",
                         MAX_COPIED_BYTES >> 20
                     ));
                 }
@@ -141,7 +141,9 @@ pub(super) fn locate(text: &str) -> Result<Located, Refused> {
                 None => continue,
             },
             Event::DocumentStart(..) if root.is_some() => {
-                return refuse("a second document begins here; give one a file");
+                return refuse(
+                    "a second document starts here; only one YAML document per file is supported",
+                );
             }
             _ => continue,
         };
@@ -188,7 +190,7 @@ fn refused(error: &ScanError) -> Refused {
         at: (error.marker().line(), error.marker().col() + 1),
         why: match error.kind() {
             ErrorKind::RecursionLimitExceeded => {
-                format!("lists and mappings are nested more than {MAX_DEPTH} deep")
+                format!("lists and mappings are nested more than {MAX_DEPTH} levels deep")
             }
             _ => error.info(),
         },

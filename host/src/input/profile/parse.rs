@@ -84,7 +84,10 @@ impl Reader<'_> {
                 return Default::default();
             }
             _ => {
-                self.problem("", "a profile is a mapping with `version: 1` and `specs`");
+                self.problem(
+                    "",
+                    "a profile must be a mapping with `version: 1` and `specs`",
+                );
                 return Default::default();
             }
         };
@@ -99,7 +102,7 @@ impl Reader<'_> {
             (Some(_), Some(_)) => {
                 self.problem(
                     "spec",
-                    "`spec` is the older name of `specs`; keep one of them",
+                    "`spec` is a legacy name for `specs`; remove one of them",
                 );
                 Vec::new()
             }
@@ -124,7 +127,7 @@ impl Reader<'_> {
     fn warm_up(&mut self, top: &Mapping) -> Option<Duration> {
         let seconds = self.whole("", top, "warmUp")?;
         if seconds < 0 {
-            self.problem("warmUp", "must be a number of seconds, 0 for none");
+            self.problem("warmUp", "must be a number of seconds, or 0 for no warm-up");
         }
         let seconds = u64::try_from(seconds).ok();
         seconds
@@ -141,7 +144,7 @@ impl Reader<'_> {
         }
         self.problem(
             "thresholds",
-            "must be a list of texts such as `response p99 < 1s`",
+            "must be a list of strings such as `response p99 < 1s`",
         );
         Vec::new()
     }
@@ -175,7 +178,10 @@ impl Reader<'_> {
         let user = self.text(path, map, "as")?;
         if HeaderValue::from_str(&user).is_err() {
             let path = locate::child(path, "as");
-            self.problem(&path, "the name of a user cannot have such characters");
+            self.problem(
+                &path,
+                "the user name contains characters that are not allowed in an HTTP header",
+            );
         }
         Some(user)
     }
@@ -188,7 +194,7 @@ impl Reader<'_> {
             let known = known.map(ContentType::as_str).join(", ");
             self.problem(
                 &locate::child(path, "contentType"),
-                format!("unsupported content type {text}; give one of {known}"),
+                format!("unsupported content type {text}; expected one of: {known}"),
             );
         }
         found
@@ -199,7 +205,7 @@ impl Reader<'_> {
         let items = match given(map, "requests") {
             Some(Yaml::Sequence(items)) if !items.is_empty() => items,
             None | Some(Yaml::Sequence(_)) => {
-                self.problem(&path, "there are no requests; give at least one");
+                self.problem(&path, "at least one request is required");
                 return Vec::new();
             }
             Some(_) => {
@@ -216,7 +222,7 @@ impl Reader<'_> {
         if self.problems.len() == before && entries.iter().all(|entry| entry.shares == 0) {
             self.problem(
                 &path,
-                "all shares are 0, so nothing would be sent; give at least one request a share above 0",
+                "all shares are 0, so nothing would be sent; set `shares` above 0 for at least one request",
             );
         }
         entries
@@ -224,7 +230,10 @@ impl Reader<'_> {
 
     fn entry(&mut self, path: &str, value: &Yaml) -> Option<Entry> {
         let Yaml::Mapping(map) = value else {
-            self.problem(path, "empty request value; give `shares` and one request");
+            self.problem(
+                path,
+                "empty request value; expected `shares` and one request",
+            );
             return None;
         };
         let mut known = vec!["shares"];
@@ -248,7 +257,7 @@ impl Reader<'_> {
                 if all_known || self.lenient {
                     self.problem(
                         path,
-                        "empty request value; give one of kperf's requests, or `plugin`",
+                        "empty request value; expected one of kperf's request kinds, or `plugin`",
                     );
                 }
                 return None;
@@ -257,7 +266,7 @@ impl Reader<'_> {
                 self.problem(
                     path,
                     format!(
-                        "{} in one entry; an entry has one request, make it several entries",
+                        "{} are in the same entry; use a separate entry for each request",
                         names.join(" and ")
                     ),
                 );
@@ -268,7 +277,7 @@ impl Reader<'_> {
             if plugin.is_none() && given(map, key).is_some() {
                 self.problem(
                     &locate::child(path, key),
-                    "belongs to a `plugin`; the keys of a kperf request stand under its name",
+                    "is only valid with `plugin`; nest the keys of a kperf request under the name of its kind",
                 );
             }
         }
@@ -295,7 +304,7 @@ impl Reader<'_> {
             _ => {
                 self.problem(
                     &locate::child(path, "plugin"),
-                    "must be the name of a bundled plugin, the path of a component or its reference in a registry",
+                    "must be the name of a built-in plugin, the path of a component, or a registry reference",
                 );
                 return None;
             }
@@ -304,7 +313,7 @@ impl Reader<'_> {
             if plugins::is_reference(&name) {
                 self.problem(
                     &locate::child(path, "sha256"),
-                    "goes with files; write the digest into the reference, as `plugin pull` prints it: oci://HOST/NAME@sha256:DIGEST",
+                    "is only valid for files; put the digest in the reference, as printed by `plugin pull`: oci://HOST/NAME@sha256:DIGEST",
                 );
                 return None;
             }
@@ -375,7 +384,7 @@ impl Reader<'_> {
             if now.is_some() && config.contains_key(name) {
                 self.problem(
                     &field_path,
-                    format!("is the older name of `{name}`; keep one of them"),
+                    format!("is a legacy name for `{name}`; remove one of them"),
                 );
             }
             if let Some(&(then, now)) = now {

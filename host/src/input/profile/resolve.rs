@@ -77,7 +77,7 @@ impl Profile {
                 _ => format!("load-{}", index + 1),
             });
             if phases.iter().any(|known: &PhasePlan| known.name == name) {
-                let message = format!("two specs cannot have the same name: {name}");
+                let message = format!("duplicate spec name: {name}");
                 rules.broken(spec, "name", false, message);
             }
             phases.push(rules.phase(name, spec));
@@ -147,7 +147,7 @@ impl Rules<'_> {
                 spec,
                 "contentType",
                 false,
-                "unsupported content type: it is missing, and defaults fill only the first spec; give json or protobuf".into(),
+                "unsupported content type: `contentType` is missing, and defaults apply only to the first spec; set it to json or protobuf".into(),
             );
         }
         let max_retries = flags.max_retries.or(spec.max_retries).unwrap_or(0).max(0);
@@ -169,8 +169,8 @@ impl Rules<'_> {
         let is_slower = rate(spec) > most || rate(spec) == 0.0;
         if !self.is_first && first > 0.0 && is_slower {
             let message = format!(
-                "kperf itself would send {most} requests a second at most here: each of its {conns} connections keeps the rate of \
-                 the first spec"
+                "kperf would send at most {most} req/s here, because it limits each connection to the rate of the first spec \
+                 (conns: {conns})"
             );
             let warning = self.problem(spec, "rate", false, message);
             self.warnings.push(warning);

@@ -48,13 +48,13 @@ fn only_what_nobody_has_is_missing() {
         assert_eq!(missing(method, &format!("{maps}/x-7")), None);
         let why = missing(method, &format!("{maps}/y-7")).unwrap();
         assert!(
-            why.contains("no ConfigMap `y-0` in namespace ns-0"),
+            why.contains("ConfigMap `y-0` not found in namespace ns-0"),
             "{why}"
         );
     }
     assert_eq!(missing("POST", maps), None);
     let why = missing("POST", "/api/v1/namespaces/typo/configmaps").unwrap();
-    assert!(why.contains("there is no Namespace `typo`"), "{why}");
+    assert!(why.contains("Namespace `typo` not found"), "{why}");
     // Suggestions also work for a version that is not the preferred one.
     for version in ["v1", "v2"] {
         let why = missing("GET", &format!("/apis/example.io/{version}/widget")).unwrap();

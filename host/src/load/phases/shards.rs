@@ -23,15 +23,15 @@ pub fn shards(
     let conns = conns.max(1);
     let mut entries = specs.iter().flat_map(|spec| &spec.entries);
     if let Some(entry) = entries.find(|entry| !shares_times(&entry.plugin)) {
-        let reason = format!("{} sends at times of its own", entry.plugin.info().name);
+        let reason = format!("{} schedules its own requests", entry.plugin.info().name);
         return (1, reason);
     }
     if let Some(asked) = asked {
         let shards = asked.min(conns);
         let reason = if shards < asked {
-            "asked for more, but each needs a connection"
+            "fewer than requested: each needs a connection"
         } else {
-            "as asked"
+            "as requested"
         };
         return (shards, reason.to_owned());
     }
@@ -56,7 +56,7 @@ pub fn shards(
     } else if shards == conns {
         "one per connection".to_owned()
     } else if in_process_server {
-        "half of the cores, the simulator has the others".to_owned()
+        "half of the cores; the simulator uses the rest".to_owned()
     } else {
         "one per core".to_owned()
     };
@@ -95,9 +95,9 @@ fn check_maps(entries: u64, shards: u32, limit: u64) -> Result<(), Failed> {
     }
     let most = limit.saturating_sub(OTHER_MAPS) / MAPS_OF_INSTANCE / u64::from(shards);
     Err(Exit::Usage.because(anyhow!(
-            "{entries} request entries of plugins that do not come with kperf-host are too many: each is an instance in each \
-             of {shards} threads, and the memory maps that Linux allows a process (vm.max_map_count is {limit}) are enough \
-             for {most}. Let a plugin send several kinds of requests, use fewer threads (--shards), or run `sysctl -w \
+            "{entries} request entries with third-party plugins exceed the limit of {most}: each entry needs one instance per \
+             thread (threads: {shards}), and Linux limits the memory maps of a process (vm.max_map_count is {limit}). Let one \
+             plugin send several kinds of requests, use fewer threads (--shards), or run `sysctl -w \
              vm.max_map_count={needed}` as root"
         )))
 }
@@ -113,8 +113,8 @@ mod tests {
         let why = check_maps(1500, 16, 65_530).unwrap_err().to_string();
         for part in [
             "1500 request entries",
-            "16 threads",
-            "enough for 992",
+            "threads: 16",
+            "limit of 992",
             "vm.max_map_count=98000",
         ] {
             assert!(why.contains(part), "{part}: {why}");

@@ -20,7 +20,10 @@ pub(super) fn lines(specs: &[PhaseSpec], samples: &[Vec<Sample>]) -> Vec<String>
         .flat_map(|(spec, samples)| phase(spec, samples))
         .collect();
     if specs.len() > MAX_PHASES {
-        lines.push(format!("and {} more phases", specs.len() - MAX_PHASES));
+        lines.push(format!(
+            "and {}",
+            kperf_text::count(specs.len() - MAX_PHASES, "more phase")
+        ));
     }
     lines
 }

@@ -103,7 +103,8 @@ impl Sampler<'_> {
         if let Err(error) = self.round(&mut sample) {
             let (requests, reason) = (sample.requests, error.message);
             let place = &self.entry.place;
-            let reason = format!("{place}: failed after {requests} requests: {reason}");
+            let sampled = kperf_text::count(requests, "request");
+            let reason = format!("{place}: failed after {sampled}: {reason}");
             sample.intents.add_failure(reason);
         } else if !sample.is_complete && sample.requests > 0 {
             sample.intents.mark_sampled();

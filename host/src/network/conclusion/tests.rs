@@ -71,7 +71,7 @@ fn a_tolerance_is_a_threshold_of_the_report_and_of_the_exit_code() {
     assert_eq!(kept.exit, Exit::Success);
     assert_eq!(kept.summary.length_ns, 4_000_000_000);
     let line =
-        "tolerance kept    pod within 25% of host: a → b: 120us of 100us (+20.0 %, limit +25.0 %)";
+        "tolerance PASS  pod within 25% of host: a → b: 120us of 100us (+20.0 %, limit +25.0 %)";
     assert!(kept.text.contains(line), "{}", kept.text);
     let missed = concluded(&run, "pod within 10% of host");
     assert_eq!(missed.exit, Exit::Missed);

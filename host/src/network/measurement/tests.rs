@@ -14,7 +14,7 @@ fn measurement(text: &str) -> Measurement {
 /// Takes `plugins` so that a test can reuse them, because compiling a component is slow.
 fn refused(plugins: &mut Plugins, text: &str) -> String {
     match measurement(text).prepare(plugins) {
-        Ok(_) => panic!("taken: {text}"),
+        Ok(_) => panic!("expected an error for: {text}"),
         Err(failed) => {
             assert_eq!(failed.exit, Exit::Usage, "{failed}");
             failed.to_string()
@@ -113,7 +113,7 @@ fn what_cannot_be_measured_is_refused_before() {
         ("vary: [{parameter: streams, values: []}]", "no values"),
         (
             "vary: [{parameter: streams, values: [1, 4, 1]}]",
-            "1 stands there twice",
+            "duplicate value 1",
         ),
         (
             "vary: [{parameter: streams, values: [1]}, {parameter: streams, values: [2]}]",
@@ -121,13 +121,13 @@ fn what_cannot_be_measured_is_refused_before() {
         ),
         (
             "parameters: {streams: 2}\nvary: [{parameter: streams, values: [1]}]",
-            "set to one value as well",
+            "also set to a fixed value",
         ),
         ("samples: 0", "0 samples"),
         ("thresholds: [nonsense]", "--threshold nonsense"),
         (
             "pairs: {paths: [pod]}\ntolerances: [pod within 1% of host]",
-            "`host` is not among the paths to measure, pod",
+            "`host` is not among the paths to measure (pod)",
         ),
     ] {
         let said = refused(&mut plugins, &format!("benchmark: iperf3-tcp\n{more}"));

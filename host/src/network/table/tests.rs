@@ -60,7 +60,7 @@ fn a_matrix_with_intervals_failures_and_places() {
     assert_eq!(
         lines,
         [
-            "network: b bandwidth by pod: mean of 2 samples ±95 % interval",
+            "network: b bandwidth by pod: mean of 2 samples ±95 % confidence interval",
             "client \\ server                w0                w1                      w2",
             "  w0                            -       server_busy        10.5 ±6.4 Gbit/s",
             "  w1             10.5 ±6.4 Gbit/s                 -  10.0 Gbit/s (1 failed)",

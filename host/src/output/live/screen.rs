@@ -87,16 +87,16 @@ impl Watched {
             is_answered = true;
             let class = line(class);
             if !self.errors.contains_key(&class) {
-                self.noted.push(format!("{at:.0} s: the first {class}"));
+                self.noted.push(format!("{at:.0} s: first {class}"));
             }
             *self.errors.entry(class).or_default() += count;
         }
         let is_paused = !is_answered && interval.in_flight > 0;
         if is_paused != self.is_paused {
             let what = if is_paused {
-                "no answers"
+                "no responses"
             } else {
-                "answers again"
+                "responses resumed"
             };
             self.noted.push(format!("{at:.0} s: {what}"));
             self.is_paused = is_paused;
@@ -124,11 +124,11 @@ impl Watched {
             colour,
         };
         let curves = [
-            curve("half of them within", &self.halves, Color::Blue),
-            curve("99 % within", &self.most, Color::Red),
+            curve("p50", &self.halves, Color::Blue),
+            curve("p99", &self.most, Color::Red),
         ];
         draw_curves(frame, times, "Response time", &curves, |ns| time(ns as u64));
-        let curves = [curve("a second", &self.rates, Color::Green)];
+        let curves = [curve("req/s", &self.rates, Color::Green)];
         draw_curves(frame, rates, "Requests", &curves, |rate| {
             format!("{rate:.0}")
         });

@@ -78,7 +78,7 @@ impl Allowance {
             Err(_) => Err(self.refuse(
                 "too-large",
                 format!(
-                    "an output may have {MOST_GIB} GiB, all its files together, and this exporter writes more"
+                    "the exporter exceeds the limit of {MOST_GIB} GiB for all files of one output"
                 ),
             )),
         }
@@ -98,14 +98,14 @@ impl Allowance {
             || name.chars().any(char::is_control)
             || name.len() > NAME_BYTES
         {
-            "a name is a single step, of at most 200 bytes and without control characters"
+            "the name must be a single path component of at most 200 bytes, without control characters"
                 .to_owned()
         } else if name.starts_with(['.', '-']) || name.is_empty() {
-            "no name there begins with a dot or a dash".to_owned()
+            "the name must not be empty or start with a dot or a dash".to_owned()
         } else if self.run.is_some() && !ending.is_some_and(|ending| ENDINGS.contains(&ending)) {
-            format!("names there end in .{}", ENDINGS.join(", ."))
+            format!("the name must end in one of .{}", ENDINGS.join(", ."))
         } else if path.symlink_metadata().is_ok_and(|there| !there.is_file()) {
-            "something is there that is not a file".to_owned()
+            "the path exists and is not a regular file".to_owned()
         } else if self
             .left_files
             .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |left| {
@@ -113,7 +113,7 @@ impl Allowance {
             })
             .is_err()
         {
-            format!("it has written {MOST_FILES} files there")
+            format!("the limit of {MOST_FILES} files has been reached")
         } else {
             return Ok(path);
         };
@@ -121,7 +121,7 @@ impl Allowance {
         Err(self.refuse(
             "bad-name",
             format!(
-                "the exporter may not write {shown:?} into {}: {why}; to have that file, name it yourself (--output NAME=FILE)",
+                "the exporter may not write {shown:?} to {}: {why}; to get this file, name it explicitly (--output NAME=FILE)",
                 folder.display()
             ),
         ))

@@ -63,7 +63,7 @@ impl Target {
             Err(error) => return Err(error),
         }
         if path.file_name().is_none() {
-            return Err(io::Error::other("it is not the name of a file"));
+            return Err(io::Error::other("the path has no file name"));
         }
         make_parents(path)?;
         NewFile::create(path.to_owned()).map(Self::Regular)

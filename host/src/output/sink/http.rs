@@ -66,7 +66,7 @@ pub(super) enum SendError {
     #[error("{0}")]
     Denied(String),
     /// No attempt received a response.
-    #[error("{last} ({})", kperf_text::count(tries, "attempt"))]
+    #[error("{last_error} ({})", kperf_text::count(attempts, "attempt"))]
     Unreachable {
         /// The error of the last attempt.
         last: String,
@@ -125,7 +125,7 @@ impl Client {
         let why = match connected {
             Ok(Ok(())) => return Ok(()),
             Ok(Err(why)) => why,
-            Err(_) => format!("no connection within {} s", REACHED_WITHIN.as_secs()),
+            Err(_) => format!("connection timed out after {} s", REACHED_WITHIN.as_secs()),
         };
         Err(failure("unreachable", format!("{to}: {why}")))
     }
@@ -164,7 +164,7 @@ impl Client {
             let missed = match timeout_at(try_end, self.exchange(client, request.clone())).await {
                 Ok(Ok(receipt)) => return Ok(receipt),
                 Ok(Err(missed)) => missed,
-                Err(_) => Missed::unanswered("no answer before the deadline".to_owned()),
+                Err(_) => Missed::unanswered("timed out waiting for a response".to_owned()),
             };
             let pause = missed.retry_after.unwrap_or_else(|| self.pause(tries));
             let left = end.saturating_duration_since(Instant::now());
@@ -175,7 +175,7 @@ impl Client {
                 });
             }
             tracing::warn!(
-                "{to}: attempt {tries} failed, again in {} ms: {}",
+                "{to}: attempt {tries} failed, retrying in {} ms: {}",
                 pause.as_millis(),
                 missed.why
             );
@@ -216,7 +216,10 @@ impl Client {
         let mut kept = Vec::new();
         while let Some(frame) = body.frame().await {
             let frame = frame.map_err(|error| {
-                Missed::unanswered(format!("the answer broke off: {}", with_causes(&error)))
+                Missed::unanswered(format!(
+                    "cannot read the response body: {}",
+                    with_causes(&error)
+                ))
             })?;
             let Ok(data) = frame.into_data() else {
                 continue;
@@ -237,7 +240,7 @@ impl Client {
             | StatusCode::BAD_GATEWAY
             | StatusCode::SERVICE_UNAVAILABLE
             | StatusCode::GATEWAY_TIMEOUT => Err(Missed {
-                why: format!("the answer was {status}"),
+                why: format!("the server responded with {status}"),
                 retry_after,
                 receipt: Some(receipt),
             }),
@@ -280,7 +283,7 @@ fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Byt
         "DELETE" => Method::DELETE,
         other => {
             return Err(SendError::Denied(format!(
-                "the method `{other}` is none of GET, PUT, POST and DELETE"
+                "unsupported method `{other}`; expected GET, PUT, POST or DELETE"
             )));
         }
     };
@@ -290,18 +293,16 @@ fn prepared(to: &HttpDestination, delivery: Delivery) -> Result<Request<Full<Byt
     *request.uri_mut() = uri;
     let headers = request.headers_mut();
     for label in &delivery.headers {
-        let name = HeaderName::try_from(label.key.as_str()).map_err(|_| {
-            SendError::Denied(format!("`{}` is not the name of a header", label.key))
-        })?;
+        let name = HeaderName::try_from(label.key.as_str())
+            .map_err(|_| SendError::Denied(format!("invalid header name `{}`", label.key)))?;
         if REFUSED_HEADERS.contains(&name) || (name == AUTHORIZATION && to.authorization.is_some())
         {
             return Err(SendError::Denied(format!(
                 "the header `{name}` is set by the host"
             )));
         }
-        let value = HeaderValue::try_from(label.value.as_str()).map_err(|_| {
-            SendError::Denied(format!("the value of the header `{name}` cannot be sent"))
-        })?;
+        let value = HeaderValue::try_from(label.value.as_str())
+            .map_err(|_| SendError::Denied(format!("invalid value for the header `{name}`")))?;
         headers.append(name, value);
     }
     if let Some(authorization) = &to.authorization {

@@ -41,7 +41,7 @@ impl OpenFile for Stdout {
 
     #[expect(
         clippy::disallowed_methods,
-        reason = "data for programs goes out as it is, and a terminal gets it as text"
+        reason = "machine-readable data is written unchanged, and sanitised only for a terminal"
     )]
     fn finish(self: Box<Self>) -> Result<(), Failure> {
         let stdout = io::stdout().lock();

@@ -87,7 +87,10 @@ fn files_in_a_directory_appear_whole_with_it() {
     let directory = ExporterSink::new(Destination::parse(&text).unwrap());
     let unnamed = directory.open(ExporterSink::NAME, "").err().unwrap();
     assert_eq!(unnamed.code, "wrong-kind");
-    assert!(!path.exists(), "nothing is made for a refusal");
+    assert!(
+        !path.exists(),
+        "a rejected open must not create the directory"
+    );
 
     let mut kept = directory.open(ExporterSink::NAME, "a.json").unwrap();
     let mut dropped = directory.open(ExporterSink::NAME, "b.json").unwrap();

@@ -70,8 +70,8 @@ impl<R: Read> Read for Guarded<R> {
 pub(super) fn refusal(path: &str, secret: &str) -> String {
     let path = path.escape_debug();
     format!(
-        "`{path}` holds credentials, which only plugins that come with kperf-host are given: {secret}; keep such files out of \
-         the folder of --files"
+        "`{path}` contains credentials ({secret}), which only built-in plugins may read; keep such files out of the \
+         --files directory"
     )
 }
 

@@ -171,7 +171,7 @@ fn credentials_of_the_run_are_not_for_strangers() {
     for name in ["token", "hard", "soft", "copy.sh"] {
         let denied = stranger.read(name).unwrap_err();
         assert_eq!(denied.code, "denied", "{name}");
-        let says = format!("`{name}` holds credentials");
+        let says = format!("`{name}` contains credentials");
         assert!(denied.message.starts_with(&says), "{}", denied.message);
         // The benchmark's loads get no wider access.
         assert!(read_all(&stranger.for_plugin(true), name).is_err());

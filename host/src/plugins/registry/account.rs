@@ -9,7 +9,7 @@ use nix::unistd::getuid;
 use serde_json::Value;
 
 /// How messages refer to registry credentials and their files.
-const SECRET: &str = "the account at a registry";
+const SECRET: &str = "the registry credentials";
 
 /// Credentials for a registry.
 pub(super) enum Account {
@@ -107,7 +107,9 @@ fn in_file(text: &[u8], key: &str) -> Result<Option<Account>, String> {
         }
         // Credential helpers have no other way to report missing credentials.
         Err(Error::HelperFailure { stdout, .. }) if stdout.contains("not found") => Ok(None),
-        Err(Error::HelperFailure { helper, .. }) => Err(format!("`{helper}` failed")),
+        Err(Error::HelperFailure { helper, .. }) => {
+            Err(format!("credential helper `{helper}` failed"))
+        }
         Err(error) => Err(error.to_string()),
     }
 }

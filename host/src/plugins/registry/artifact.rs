@@ -47,7 +47,7 @@ struct Part {
 /// Parses a manifest or an index.
 pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
     let manifest: Manifest =
-        serde_json::from_slice(manifest).context("its manifest cannot be read")?;
+        serde_json::from_slice(manifest).context("cannot parse the manifest")?;
     let for_wasm = manifest
         .manifests
         .iter()
@@ -62,9 +62,12 @@ pub(super) fn content(manifest: &[u8]) -> anyhow::Result<Content> {
         [] => {
             let found = manifest.layers.iter().map(|part| &*part.media_type);
             let found = found.collect::<Vec<_>>().join(", ");
-            bail!("it is no plugin: a layer `{COMPONENT}` is missing; there is: {found}")
+            bail!("not a plugin: the manifest has no `{COMPONENT}` layer; found: {found}")
         }
-        _ => bail!("it holds {} components; a plugin is one", components.len()),
+        _ => bail!(
+            "the manifest has {} components; expected exactly one",
+            components.len()
+        ),
     }
 }
 

@@ -22,7 +22,9 @@ pub(super) const MAX_MANIFEST_BYTES: u64 = 4 << 20;
 pub(super) enum RegistryError {
     #[error("cannot reach the registry {host}: {reason}")]
     Unreachable { host: String, reason: String },
-    #[error("the registry {0} speaks no TLS; only one on this machine may be without")]
+    #[error(
+        "the registry {0} does not support TLS; plain HTTP is only allowed for a registry on localhost"
+    )]
     NoTls(String),
     #[error("{0}")]
     Refused(String),
@@ -200,19 +202,21 @@ impl Client {
         let said = body["errors"][0]["message"].as_str().unwrap_or_default();
         let mut message = match status {
             StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => format!(
-                "the registry {host} does not allow this for {repository} ({status}); `docker login {host}` or `podman login \
-                 {host}` may help"
+                "the registry {host} denied access to {repository} ({status}); try `docker login {host}` or `podman login \
+                 {host}`"
             ),
             StatusCode::NOT_FOUND => {
-                format!("the registry {host} has no {repository} {version} ({status})")
+                format!("{repository} {version} not found in the registry {host} ({status})")
             }
-            _ => format!("the registry {host} answers {status}"),
+            _ => format!("the registry {host} responded with {status}"),
         };
         if !said.is_empty() {
             message = format!("{message}: {}", one_line(said, 300));
         }
         if let Some(problem) = &self.account_problem {
-            message = format!("{message}; your account there could not be read: {problem}");
+            message = format!(
+                "{message}; your credentials for this registry could not be read: {problem}"
+            );
         }
         RegistryError::Refused(message)
     }
@@ -220,7 +224,7 @@ impl Client {
     fn other_bytes(&self, asked: &str, found: &str) -> RegistryError {
         let host = &self.host;
         RegistryError::Refused(format!(
-            "the registry {host} gives other bytes than it was asked for: they have {found}, and {asked} was asked for"
+            "digest mismatch from the registry {host}: expected {asked}, received {found}"
         ))
     }
 }

@@ -56,8 +56,9 @@ impl Kept {
     fn keep(&self, kind: &str, name: &str, bytes: &[u8]) -> Option<PathBuf> {
         let path = self.path(kind, name)?;
         let written = write(&path, bytes);
-        let written =
-            written.inspect_err(|error| tracing::debug!("cannot keep {}: {error}", path.display()));
+        let written = written.inspect_err(|error| {
+            tracing::debug!("cannot write cache file {}: {error}", path.display())
+        });
         written.is_ok().then_some(path)
     }
 }

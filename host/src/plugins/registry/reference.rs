@@ -42,7 +42,7 @@ impl FromStr for Reference {
 
     fn from_str(text: &str) -> anyhow::Result<Self> {
         parse(text).with_context(|| {
-            format!("`{text}` names no plugin in a registry; that looks like {SCHEME}HOST/NAME:TAG or {SCHEME}HOST/NAME@sha256:DIGEST")
+            format!("invalid registry reference `{text}`; expected {SCHEME}HOST/NAME:TAG or {SCHEME}HOST/NAME@sha256:DIGEST")
         })
     }
 }
@@ -50,7 +50,7 @@ impl FromStr for Reference {
 fn parse(text: &str) -> anyhow::Result<Reference> {
     let name = text
         .strip_prefix(SCHEME)
-        .context("it has another beginning")?;
+        .context("the scheme must be oci://")?;
     let (name, digest) = match name.split_once('@') {
         Some((name, digest)) => (name, Some(digest.to_owned())),
         None => (name, None),
@@ -58,11 +58,11 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
     if let Some(digest) = &digest {
         let hex = digest
             .strip_prefix("sha256:")
-            .context("only digests with sha256 are known")?;
+            .context("only sha256 digests are supported")?;
         let is_hex = |byte: u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
         ensure!(
             hex.len() == 64 && hex.bytes().all(is_hex),
-            "a digest has 64 hexadecimal digits, in small letters"
+            "a digest must have 64 lower-case hexadecimal digits"
         );
     }
     let (host, path) = name.split_once('/').context("the name is missing")?;
@@ -73,20 +73,22 @@ fn parse(text: &str) -> anyhow::Result<Reference> {
     let is_host = |byte: u8| byte.is_ascii_alphanumeric() || b".-:[]".contains(&byte);
     ensure!(
         !host.is_empty() && host.bytes().all(is_host),
-        "`{host}` is no host"
+        "invalid host `{host}`"
     );
     let is_part = |part: &str| {
         let fits = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'.' | b'_' | b'-');
         part.bytes().all(fits) && part.starts_with(|c: char| c.is_ascii_alphanumeric())
     };
     if !repository.split('/').all(is_part) {
-        bail!("`{repository}` must be words of small letters, digits, `.`, `_` and `-`");
+        bail!(
+            "invalid repository `{repository}`: use lower-case letters, digits, `.`, `_` and `-`"
+        );
     }
     if let Some(tag) = &tag {
         let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         ensure!(
             (1..=128).contains(&tag.len()) && tag.bytes().all(fits) && !tag.starts_with(['.', '-']),
-            "`{tag}` is no tag"
+            "invalid tag `{tag}`"
         );
     }
     let tag = match &digest {

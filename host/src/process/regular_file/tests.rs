@@ -7,9 +7,9 @@ fn nothing_that_has_no_end_is_read() {
     let made = std::process::Command::new("mkfifo").arg(&pipe).status();
     assert!(made.unwrap().success());
     for (path, says) in [
-        (pipe.as_path(), "not a file"),
-        (Path::new("/dev/zero"), "not a file"),
-        (folder.path(), "not a file"),
+        (pipe.as_path(), "not a regular file"),
+        (Path::new("/dev/zero"), "not a regular file"),
+        (folder.path(), "not a regular file"),
     ] {
         let refused = read(path, 1 << 20).unwrap_err().to_string();
         assert!(refused.contains(says), "{refused}");

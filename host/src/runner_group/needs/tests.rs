@@ -45,7 +45,7 @@ fn kperfs_kinds_need_what_they_say() {
         let grant = of_kperf(plugin, &config).unwrap().unwrap();
         assert_eq!(grant.to_string(), expected);
     }
-    assert!(of_kperf("somebody_elses", &json!({})).is_none());
+    assert!(of_kperf("third_party", &json!({})).is_none());
     let named = json!({"resource": "secrets", "namespace": "a", "name": "p"});
     let rule = of_kperf("quorum_get", &named).unwrap().unwrap().rule();
     assert_eq!(rule.unwrap()["resourceNames"], json!(["p"]));

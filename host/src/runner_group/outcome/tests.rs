@@ -12,7 +12,7 @@ fn clocks_that_differ_are_named() {
     assert_eq!(clocks(&[]), None);
     assert_eq!(clocks(&[("a", 3_600_000), ("b", 3_599_000)]), None);
     let text = clocks(&[("a", -400), ("b", 9_000), ("c", 100)]).unwrap();
-    for part in ["9.4 s", "b is +9.0 s", "a -0.4 s"] {
+    for part in ["9.4 s", "b is +9.0 s", "a is -0.4 s"] {
         assert!(text.contains(part), "{text}");
     }
 }
@@ -27,7 +27,7 @@ fn a_missing_runners_clock_counts() {
             name: format!("g-{index}"),
             node: String::new(),
             clock_ahead_ms,
-            end: End::Failed("the others began 60000 ms ago".to_owned()),
+            end: End::Failed("the others started 60000 ms ago".to_owned()),
         });
     }
     let error = gathering.finish(plan, None).into_report().unwrap_err();

@@ -26,7 +26,7 @@ use crate::https::{Https, Trust, connections, form_encoded};
 const DEADLINE: Duration = Duration::from_secs(60);
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 /// The name of the token or password in messages.
-const SECRET: &str = "the account at Prometheus";
+const SECRET: &str = "the Prometheus credentials";
 /// Delay before a query is retried.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -90,24 +90,24 @@ impl Client {
         let uri: Uri = access
             .url
             .parse()
-            .map_err(|_| unusable("is not a URL, as http://HOST:9090"))?;
+            .map_err(|_| unusable("invalid URL; expected a URL such as http://HOST:9090"))?;
         let is_https = match uri.scheme_str() {
             Some("https") => true,
             Some("http") => false,
-            _ => return Err(unusable("is not an http:// or https:// URL")),
+            _ => return Err(unusable("expected an http:// or https:// URL")),
         };
         let authority = uri.authority().map_or("", |authority| authority.as_str());
         if authority.is_empty() {
-            return Err(unusable("has no host"));
+            return Err(unusable("the URL has no host"));
         }
         if authority.contains('@') {
             return Err(unusable(
-                "holds a user name or password; give them with --prometheus-basic-auth-file",
+                "the URL contains a user name or password; use --prometheus-basic-auth-file instead",
             ));
         }
         if uri.query().is_some() {
             return Err(unusable(
-                "has a query; give scheme, host, port and path only",
+                "the URL has a query string; specify only scheme, host, port and path",
             ));
         }
         let client = Self {
@@ -168,7 +168,7 @@ impl Client {
     ) -> Result<Answer, ClientError> {
         match self.ask_once(name, path, form).await {
             Err(error) if !error.is_usage() => {
-                tracing::debug!("{error}; asking again");
+                tracing::debug!("{error}; retrying");
                 tokio::time::sleep(PAUSE).await;
                 self.ask_once(name, path, form).await
             }
@@ -236,7 +236,7 @@ impl Client {
             let body = Limited::new(response.into_body(), MAX_ANSWER_BYTES);
             let body = body.collect().await.map_err(|error| {
                 unreachable(if error.is::<LengthLimitError>() {
-                    format!("its answer has more than {MAX_ANSWER_BYTES} bytes; ask for fewer series or a longer step")
+                    format!("the response exceeds the limit of {MAX_ANSWER_BYTES} bytes; select fewer series or use a longer step")
                 } else {
                     error.to_string()
                 })
@@ -245,7 +245,7 @@ impl Client {
         };
         let (status, body) = tokio::time::timeout(DEADLINE, exchange)
             .await
-            .map_err(|_| unreachable(format!("no answer within {} s", DEADLINE.as_secs())))??;
+            .map_err(|_| unreachable(format!("timed out after {} s", DEADLINE.as_secs())))??;
         let refused = |reason: String, is_bad: bool| ClientError::Refused {
             query: name.to_owned(),
             reason,
@@ -255,9 +255,9 @@ impl Client {
             refused(
                 match status {
                     StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN => format!(
-                        "Prometheus answers {status}: check --prometheus-token-file or --prometheus-basic-auth-file"
+                        "Prometheus responded with {status}; check --prometheus-token-file or --prometheus-basic-auth-file"
                     ),
-                    _ => format!("the answer is {status} and not JSON: is {} a Prometheus?", self.base),
+                    _ => format!("the response ({status}) is not JSON; check that {} is a Prometheus server", self.base),
                 },
                 false,
             )
@@ -293,7 +293,7 @@ impl Access {
                 let text = read(flag, path)?;
                 if !text.contains(':') {
                     return Err(ClientError::Access(format!(
-                        "{flag} {}: must hold USER:PASSWORD",
+                        "{flag} {}: expected USER:PASSWORD",
                         path.display()
                     )));
                 }
@@ -303,7 +303,9 @@ impl Access {
             (None, None) => return Ok(None),
         };
         let mut value = HeaderValue::from_str(&value).map_err(|_| {
-            ClientError::Access(format!("{flag}: what it holds cannot be sent as a header"))
+            ClientError::Access(format!(
+                "{flag}: the file's content is not a valid header value"
+            ))
         })?;
         value.set_sensitive(true);
         Ok(Some(value))
@@ -356,7 +358,7 @@ fn read(answer: &Value) -> Result<Answer, String> {
         )],
         other => {
             return Err(format!(
-                "gives a {other}, which has no numbers; ask for a vector or a scalar"
+                "the result type is {other}, which is not numeric; the query must return a vector or a scalar"
             ));
         }
     };
@@ -394,7 +396,7 @@ fn trust(access: &Access, is_https: bool) -> Result<Trust, ClientError> {
         roots.add(certificate).map_err(|error| failed(&error))?;
     }
     if roots.is_empty() {
-        return Err(failed(&"holds no certificate in PEM form"));
+        return Err(failed(&"the file contains no PEM certificate"));
     }
     Ok(Trust::Authorities(roots))
 }

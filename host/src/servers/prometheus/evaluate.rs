@@ -130,7 +130,7 @@ impl Answers {
                 Severity::Warning,
                 "series-cut",
                 format!(
-                    "query {}: has {} series; limits are judged on all of them, and {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
+                    "query {}: the result has {} series; thresholds are evaluated on all of them, but only {MAX_SERIES} are reported; aggregate them with `sum by` or `max by`",
                     query.name,
                     series.len()
                 ),
@@ -154,13 +154,16 @@ impl Answers {
                 Empty::Zero => series.push((Vec::new(), 0.0)),
                 Empty::Silent => return,
                 Empty::Pass => {
-                    let message = format!("query {}: no values, which the file allows", query.name);
+                    let message = format!(
+                        "query {}: empty result, which the queries file allows",
+                        query.name
+                    );
                     self.add_finding(Severity::Info, "empty", message);
                     return;
                 }
                 Empty::Fail => {
                     let message = format!(
-                        "query {}: no values; is the metric scraped, and was the window long enough?",
+                        "query {}: empty result; check that the metric is scraped and that the window is long enough",
                         query.name
                     );
                     self.add_finding(Severity::Warning, "empty", message);
@@ -199,7 +202,7 @@ pub(super) async fn ask(client: &Client, queries: &Queries, window: &Window) -> 
             Severity::Warning,
             "short-window",
             format!(
-                "Prometheus looks every {} s and the window is {:.1} s: rates over it may have no values",
+                "the scrape interval of Prometheus is {} s, but the window is only {:.1} s, so rate queries may return no values",
                 queries.scrape_interval.as_secs_f64(),
                 window.length().as_secs_f64()
             ),

@@ -40,13 +40,13 @@ pub(super) fn queries(profile: Value) -> Result<Queries, String> {
     let entries: Vec<Value> = serde_json::from_value(profile).map_err(|error| error.to_string())?;
     let mut queries = Vec::new();
     for (number, entry) in entries.into_iter().enumerate() {
-        let failed = |reason: String| format!("kube-burner's profile, entry {number}: {reason}");
+        let failed = |reason: String| format!("kube-burner profile, entry {number}: {reason}");
         let entry: Entry =
             serde_json::from_value(entry).map_err(|error| failed(error.to_string()))?;
         queries.push(match (&entry.expr, &entry.query) {
             (Some(expr), _) => alert(number, expr, &entry).map_err(failed)?,
             (None, Some(query)) => metric(query, &entry),
-            (None, None) => return Err(failed("has neither `expr` nor `query`".to_owned())),
+            (None, None) => return Err(failed("expected `expr` or `query`".to_owned())),
         });
     }
     Ok(Queries {

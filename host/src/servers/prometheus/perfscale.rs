@@ -21,16 +21,17 @@ const IGNORED: [(&str, &str); 8] = [
     ("startTime", WINDOW),
     ("endTime", WINDOW),
     ("duration", WINDOW),
-    ("prometheusURL", "--prometheus says which one is asked"),
-    ("prometheusUserName", "give --prometheus-basic-auth-file"),
-    ("prometheusPassword", "give --prometheus-basic-auth-file"),
-    ("prometheusBearerToken", "give --prometheus-token-file"),
+    ("prometheusURL", "use --prometheus"),
+    ("prometheusUserName", "use --prometheus-basic-auth-file"),
+    ("prometheusPassword", "use --prometheus-basic-auth-file"),
+    ("prometheusBearerToken", "use --prometheus-token-file"),
     (
         "prometheusVerifyTLS",
-        "certificates are verified unless --prometheus-insecure-skip-tls-verify is given",
+        "certificates are verified unless --prometheus-insecure-skip-tls-verify is set",
     ),
 ];
-const WINDOW: &str = "the window is that of the run, or --start, --end and --last of `audit`";
+const WINDOW: &str =
+    "the window is the duration of the run, or is set with --start, --end and --last of `audit`";
 
 /// The results that are queried even without an expectation.
 const VALUES: [&str; 26] = [
@@ -75,9 +76,13 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
         match IGNORED.iter().find(|(ignored, _)| ignored == key) {
             // Some files have empty values. Never print a value, because some are secrets.
             Some(_) if value.is_null() || value == "" => {}
-            Some((_, instead)) => warnings.push(format!("{key}: is ignored; {instead}")),
+            Some((_, instead)) => warnings.push(format!("{key}: ignored; {instead}")),
             None if KEYS.contains(&key.as_str()) => {}
-            None => return Err(format!("{key}: is no key of perfscale-audit")),
+            None => {
+                return Err(format!(
+                    "{key}: unknown key in a perfscale-audit input file"
+                ));
+            }
         }
     }
     let scrape_interval = match &input["prometheusScrapeInterval"] {
@@ -87,7 +92,7 @@ pub(super) fn queries(input: &Value) -> Result<Queries, String> {
             .map(Duration::from_nanos)
             .filter(|interval| (Duration::from_millis(100)..=MAX_INTERVAL).contains(interval))
             .ok_or(
-                "prometheusScrapeInterval: is not a number of nanoseconds, from 100000000 to 86400000000000 (a day)",
+                "prometheusScrapeInterval: expected a number of nanoseconds from 100000000 to 86400000000000 (one day)",
             )?,
     };
     let mut queries = match &input["thresholdExpectations"] {
@@ -131,7 +136,7 @@ fn all() -> impl Iterator<Item = Query> {
 fn expected(expectations: &Value) -> Result<Vec<Query>, String> {
     let expectations = expectations
         .as_object()
-        .ok_or("thresholdExpectations: is not a map of metrics")?;
+        .ok_or("thresholdExpectations: expected a map of metrics")?;
     let mut queries = Vec::new();
     for (name, expectation) in expectations {
         let failed = |reason: &str| format!("thresholdExpectations.{name}: {reason}");
@@ -143,12 +148,12 @@ fn expected(expectations: &Value) -> Result<Vec<Query>, String> {
         let limit = if other.is_empty() {
             expectation["value"]
                 .as_f64()
-                .ok_or_else(|| failed("value: is not a number"))?
+                .ok_or_else(|| failed("value: expected a number"))?
         } else {
             // The threshold applies to value / other metric.
             let ratio = expectation["ratio"]
                 .as_f64()
-                .ok_or_else(|| failed("ratio: is not a number"))?;
+                .ok_or_else(|| failed("ratio: expected a number"))?;
             query.expr = format!("({}) / ({})", query.expr, known(other)?.expr);
             query.name = format!("{name}/{other}");
             query.unit = String::new();

@@ -139,7 +139,7 @@ struct Entry {
     empty: Empty,
     /// Documents the query in the file.
     #[serde(default)]
-    #[allow(dead_code, reason = "for people, not for us")]
+    #[allow(dead_code, reason = "only documents the query in the file")]
     description: String,
 }
 
@@ -180,14 +180,11 @@ impl Queries {
             }
         }
         if file.queries.is_empty() {
-            return Err("queries: there is none".to_owned());
+            return Err("queries: expected at least one query".to_owned());
         }
         let mut queries: Vec<Query> = Vec::new();
         for (number, value) in file.queries.into_iter().enumerate() {
-            let name = value["name"]
-                .as_str()
-                .unwrap_or("without a name")
-                .to_owned();
+            let name = value["name"].as_str().unwrap_or("unnamed").to_owned();
             let query = Query::of(value).map_err(|reason| {
                 let key = reason.split(':').next().unwrap_or_default();
                 let line = yaml::place(text, &format!("queries[{number}].{key}"));
@@ -195,7 +192,7 @@ impl Queries {
                 format!("line {line}: queries[{number}] ({name}): {reason}")
             })?;
             if queries.iter().any(|known| known.name == query.name) {
-                return Err(format!("queries[{number}]: the name {name} is there twice"));
+                return Err(format!("queries[{number}]: duplicate query name {name}"));
             }
             queries.push(query);
         }
@@ -243,13 +240,16 @@ impl Query {
             }
         })?;
         if entry.name.is_empty() || !entry.name.chars().all(is_of_name) {
-            return Err("name: must be letters, digits and any of `_-.:/`".to_owned());
+            return Err("name: must consist of letters, digits and `_-.:/`".to_owned());
         }
         if entry.expr.trim().is_empty() {
-            return Err("expr: is empty".to_owned());
+            return Err("expr: must not be empty".to_owned());
         }
         if entry.step.is_some() && entry.aggregate.is_none() {
-            return Err("step: is for a range; say with `aggregate` what is made of it".to_owned());
+            return Err(
+                "step: applies only to range queries; set `aggregate` to make this a range query"
+                    .to_owned(),
+            );
         }
         let step = entry
             .step
@@ -259,7 +259,7 @@ impl Query {
             return Err("step: must be at least 100ms".to_owned());
         }
         if step.is_some_and(|step| step > MAX_STEP) {
-            return Err("step: must be at most 8784h, a year".to_owned());
+            return Err("step: must be at most 8784h (one year)".to_owned());
         }
         let mut query = Self {
             aggregate: entry.aggregate,
@@ -284,10 +284,10 @@ impl Query {
         match (limit.unlike(&self.unit), &*self.unit) {
             (None, _) => Ok(limit),
             (Some(needed), "") => Err(format!(
-                "thresholds: `{text}` needs to know what the values are in: give `unit: {needed}`, or a part of it"
+                "thresholds: `{text}` requires the query to have a unit; set `unit: {needed}` or a compatible unit"
             )),
             (Some(needed), unit) => Err(format!(
-                "thresholds: `{text}` is a limit in {needed}, and the unit of the query is {unit}"
+                "thresholds: `{text}` is in {needed}, but the unit of the query is {unit}"
             )),
         }
     }

@@ -120,13 +120,13 @@ impl Config {
         if self.test_config.is_some() && self.workload.is_some() {
             return Err(Failure::invalid_config(
                 "workload",
-                "workload and testConfig exclude each other: the test config says what to create",
+                "workload and testConfig are mutually exclusive; the test config defines the objects to create",
             ));
         }
         if self.in_flight == 0 {
             return Err(Failure::invalid_config(
                 "inFlight",
-                "inFlight must be above 0",
+                "inFlight must be greater than 0",
             ));
         }
         if self
@@ -135,7 +135,7 @@ impl Config {
         {
             return Err(Failure::invalid_config(
                 "clientQps",
-                "clientQps must be 0 or above",
+                "clientQps must be 0 or greater",
             ));
         }
         self.threshold_ns()?;
@@ -149,7 +149,7 @@ impl Config {
             if number == 0 {
                 return Err(Failure::invalid_config(
                     key,
-                    format!("{key} must be above 0"),
+                    format!("{key} must be greater than 0"),
                 ));
             }
         }
@@ -157,15 +157,15 @@ impl Config {
             return Err(Failure::invalid_config(
                 "workload.namespaces",
                 format!(
-                    "{} pods cannot be spread over {} namespaces",
-                    workload.pods, workload.namespaces
+                    "workload.namespaces ({}) must not exceed workload.pods ({})",
+                    workload.namespaces, workload.pods
                 ),
             ));
         }
         if !workload.rate_per_second.is_finite() || workload.rate_per_second <= 0.0 {
             return Err(Failure::invalid_config(
                 "workload.ratePerSecond",
-                "workload.ratePerSecond must be above 0",
+                "workload.ratePerSecond must be greater than 0",
             ));
         }
         duration_ns("workload.timeout", &workload.timeout).map(drop)

@@ -29,7 +29,7 @@ pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
                 lines.push(format!("{}: {}", step.name, called.join(", ")));
                 lines.extend(calls.iter().filter_map(|call| match &call.task {
                     Task::Exec(command) => Some(format!(
-                        "{}: run `{}`, if --allow names it",
+                        "{}: run `{}` (requires --allow)",
                         step.name,
                         command.words.join(" ")
                     )),
@@ -50,18 +50,18 @@ pub fn describe(test: &Test, seed: u64) -> Result<Vec<String>, Failure> {
 
 fn of_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
     let mut head = format!(
-        "{name}: {} actions, the last one due after {}",
-        plan.actions(),
+        "{name}: {}, the last scheduled at {}",
+        kperf_text::count(plan.actions(), "action"),
         go_duration::text(plan.length_ns())
     );
     if !plan.closed.is_empty() {
-        head.push_str(", and as fast as workers go");
+        head.push_str("; parallelism-limited phases run unpaced");
     }
     let mut lines = vec![head];
     let objects = plan.objects(phases);
     for ((verb, kind, namespace), count) in objects.iter().take(MAX_NAMED) {
         let place = if namespace.is_empty() {
-            "without a namespace".to_owned()
+            "(cluster-scoped)".to_owned()
         } else {
             format!("in {namespace}")
         };
@@ -70,8 +70,13 @@ fn of_step(name: &str, phases: &[TestPhase], plan: &StepPlan) -> Vec<String> {
     if objects.len() > MAX_NAMED {
         let rest: u64 = objects.values().skip(MAX_NAMED).sum();
         lines.push(format!(
-            "{name}: and {rest} objects more in {} other namespaces or kinds",
-            objects.len() - MAX_NAMED
+            "{name}: and {} in {}",
+            kperf_text::count(rest, "more object"),
+            kperf_text::count_as(
+                objects.len() - MAX_NAMED,
+                "other namespace or kind",
+                "other namespaces or kinds"
+            )
         ));
     }
     lines

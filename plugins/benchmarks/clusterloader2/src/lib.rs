@@ -132,12 +132,12 @@ fn note_stale_namespaces() {
     let stale = match cluster::list(&Kind::new("v1", "Namespace"), &Scope::everywhere()) {
         Ok(all) => match all.into_iter().filter(is_stale).count() {
             0 => return,
-            count => format!("{count} namespaces of earlier tests stay"),
+            count => format!("stale namespaces from earlier tests: {count}"),
         },
         Err(failure) => failure.message,
     };
     let message = format!(
-        "namespace.deleteStaleNamespaces is not done, as a run deletes only what is its own: {stale}"
+        "namespace.deleteStaleNamespaces is ignored because a run deletes only its own objects; {stale}"
     );
     findings::warning("test-config", &message);
 }
@@ -180,13 +180,13 @@ fn nodes(config: &Config) -> Result<u64, Failure> {
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
             findings::info(
                 "nodes-not-counted",
-                "`.Nodes` is 1 in templates, since this run may not list nodes; set `nodes` to their number",
+                "`.Nodes` is 1 in templates because this run has no permission to list nodes; set `nodes` to the node count",
             );
             Ok(1)
         }
         Err(failure) if failure.code == "too-large" => Err(Failure::invalid_config(
             "nodes",
-            "there are too many nodes to count them: set `nodes`",
+            "cannot count the nodes: the node list is too large; set `nodes` to the node count",
         )),
         Err(failure) => Err(failure),
     }

@@ -135,7 +135,7 @@ impl Started {
 /// pass.
 const MAKE_A_WORKLOAD: [&str; 2] = ["DNSPerformanceK8sHostnames", "NetworkPolicySoakMeasurement"];
 
-const SKIP: &str = "leave out its steps by their names, --set 'skipSteps=[\"NAME\"]'";
+const SKIP: &str = "skip its steps with --set 'skipSteps=[\"NAME\"]'";
 
 /// The measurements that `SLOMeasurement` expands to.
 const SLOS: [&str; 2] = ["DnsLookupLatency", "SchedulingThroughputPrometheus"];
@@ -223,8 +223,9 @@ impl Task {
                 })
             }
             _ => {
-                let message =
-                    format!("ClusterLoader2 has no method {method}: correct it, or {SKIP}");
+                let message = format!(
+                    "unknown ClusterLoader2 measurement method {method}; correct the name, or {SKIP}"
+                );
                 return Err(invalid(path, message));
             }
         })
@@ -288,7 +289,9 @@ impl Task {
             Self::JobLatency(task) => task.run(identifier, execution).await,
             Self::LeftOut {
                 is_waited_for: true,
-            } => Err(Trouble::Step("it cannot be done here".to_owned())),
+            } => Err(Trouble::Step(
+                "this measurement method is not supported".to_owned(),
+            )),
             Self::LeftOut { .. } => {
                 execution.is_left_out = true;
                 Ok(())
@@ -338,12 +341,12 @@ impl Call {
         let instances = fields.list("instances")?;
         fields.finish(unknown);
         if identifier.is_empty() == instances.is_empty() {
-            let message = "exactly one of identifier and instances is needed";
+            let message = "exactly one of identifier and instances must be set";
             return Err(invalid(path, message));
         }
         if MAKE_A_WORKLOAD.contains(&&*method) {
             let message =
-                format!("{method} makes a workload of its own, which is not done here: {SKIP}");
+                format!("{method} generates its own workload and is not supported; {SKIP}");
             return Err(invalid(path, message));
         }
         let methods = match &*method {
@@ -391,7 +394,7 @@ impl Call {
         let Some(task) = Task::read(method, &verb, &mut fields, path)? else {
             return Err(match &*verb {
                 "" => invalid(&fields.path_of("action"), "is required"),
-                _ => invalid(path, format!("{method} has no action `{verb}`")),
+                _ => invalid(path, format!("unknown action `{verb}` for {method}")),
             });
         };
         fields.finish(unknown);
@@ -418,11 +421,9 @@ impl Call {
             Task::LeftOut {
                 is_waited_for: true,
             } => Some(format!(
-                "{method} cannot be done here, and the step that asks for it fails"
+                "{method} is not supported; the step that uses it fails"
             )),
-            Task::LeftOut { .. } => Some(format!(
-                "{method} is not measured here; the test goes on without it"
-            )),
+            Task::LeftOut { .. } => Some(format!("{method} is not supported and is skipped")),
             Task::Availability(availability::Task::Start {
                 wants_hosts: true, ..
             }) => Some(availability::LEFT_OUT.to_owned()),

@@ -107,7 +107,9 @@ impl PlanState {
             plan.units.push(units);
         }
         if plan.units.iter().map(Vec::len).sum::<usize>() as u64 > MAX_ACTIONS {
-            return Err(format!("a step has more than {MAX_ACTIONS} actions"));
+            return Err(format!(
+                "the step exceeds the limit of {MAX_ACTIONS} actions"
+            ));
         }
         for (tuning_set, sharing) in shared {
             let turns = in_turns(&plan.units, &sharing);

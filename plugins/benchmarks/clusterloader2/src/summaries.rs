@@ -114,7 +114,7 @@ impl LatencyMetric {
         let (percent, ns) = all.into_iter().find(|(_, ns)| *ns > limit_ns)?;
         let [ns, limit] = [ns, limit_ns].map(go_duration::text);
         Some(format!(
-            "perc{percent} is {ns}, above its threshold of {limit}"
+            "p{percent} is {ns}, which exceeds the threshold of {limit}"
         ))
     }
 }

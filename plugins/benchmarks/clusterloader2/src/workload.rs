@@ -23,7 +23,7 @@ pub fn files(workload: &Workload) -> Arc<ReadFile> {
     Arc::new(move |path| match path {
         CONFIG_PATH => Ok(config.clone()),
         POD_PATH => Ok(pod.clone()),
-        _ => Err("there is no such file".to_owned()),
+        _ => Err("file not found".to_owned()),
     })
 }
 

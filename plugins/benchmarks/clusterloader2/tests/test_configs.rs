@@ -85,7 +85,7 @@ fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
         ]
     );
     let StepWork::Measurements(started) = &test.steps[0].work else {
-        panic!("the first step starts measurements");
+        panic!("expected measurements in the first step");
     };
     let Task::PodStartup(pod_startup::Task::Start {
         selector,
@@ -116,7 +116,7 @@ fn the_introductory_test_is_read_as_clusterloader2_reads_it() {
     assert!(!tolerance.old_pods);
 
     let StepWork::Phases(phases) = &test.steps[1].work else {
-        panic!("the second step creates");
+        panic!("expected phases in the second step");
     };
     assert_eq!(phases[0].tuning, Tuning::Qps { qps: 1.0 });
     let template = &phases[0].bundle[0].0;
@@ -167,7 +167,7 @@ fn overrides_scale_the_introductory_test() {
             "namespaces: 2 (test-2wuaym-1 to test-2wuaym-2)",
             "[step: 01] Start measurements: PodStartupLatency PodStartupLatency, \
              WaitForControlledPodsRunning WaitForControlledPodsRunning",
-            "[step: 02] Create deployments: 6 actions, the last one due after 10s",
+            "[step: 02] Create deployments: 6 actions, the last scheduled at 10s",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-1",
             "[step: 02] Create deployments: create 3 Deployment in test-2wuaym-2",
             "[step: 03] Wait for pods to be running: WaitForControlledPodsRunning WaitForControlledPodsRunning",
@@ -175,7 +175,7 @@ fn overrides_scale_the_introductory_test() {
         ]
     );
     let StepWork::Phases(phases) = &test.steps[1].work else {
-        panic!("the second step creates");
+        panic!("expected phases in the second step");
     };
     let template = &phases[0].bundle[0].0;
     let deployment = &template.manifests("n", 2, &mut Vec::new()).unwrap()[0];
@@ -250,7 +250,7 @@ steps:
         of("01] up: "),
         [
             // Eight actions in bursts of two, and eight at two per second after a burst of four.
-            "16 actions, the last one due after 30s",
+            "16 actions, the last scheduled at 30s",
             "create 8 ConfigMap in test-2wuaym-1",
             "create 8 ConfigMap in test-2wuaym-2",
             "create 8 Secret in test-2wuaym-1",
@@ -260,7 +260,7 @@ steps:
     assert_eq!(
         of("02] down: "),
         [
-            "3 actions, the last one due after 0s, and as fast as workers go",
+            "3 actions, the last scheduled at 0s; parallelism-limited phases run unpaced",
             "delete 3 ConfigMap in test-2wuaym-1",
             "delete 3 Secret in test-2wuaym-1",
         ]
@@ -278,11 +278,11 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
     for (config, words) in [
         (
             measurement("{method: Timer, identifier: x, params: {action: pause}}"),
-            &["Timer has no action `pause`"][..],
+            &["unknown action `pause` for Timer"][..],
         ),
         (
             measurement("{method: PodStartupLatency, identifier: x, params: {action: gather}}"),
-            &["nothing starts PodStartupLatency"],
+            &["PodStartupLatency with identifier `x` has not been started"],
         ),
         (
             measurement(
@@ -300,7 +300,7 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         ),
         (
             phase("{replicasPerNamespace: 1, tuningSet: z, objectBundle: []}"),
-            &["[step: 01] make", "there is no `z`", "q"],
+            &["[step: 01] make", "unknown tuning set `z`", "q"],
         ),
         (
             phase(
@@ -310,11 +310,11 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         ),
         (
             phase("{namespaceRange: {min: 3, max: 1}, tuningSet: q}"),
-            &["min 3 is above max 1"],
+            &["min (3) must not exceed max (1)"],
         ),
         (
             phase("{namespaceRange: {min: 1, max: 1}, namespaceList: [a], tuningSet: q}"),
-            &["exclude each other"],
+            &["mutually exclusive"],
         ),
         (
             step("{name: none}"),
@@ -323,35 +323,41 @@ fn what_cannot_be_done_is_said_before_anything_is_created() {
         (step("{module: {path: config.yaml}}"), &["config.yaml"]),
         (
             "name: t\ntuningSets: [{name: q}]".to_owned(),
-            &["tuningSets[0]", "exactly one load"],
+            &["tuningSets[0]", "exactly one of these keys"],
         ),
         (
             "name: t\ntuningSets: [{name: q, qpsLoad: {}}]".to_owned(),
             &["tuningSets[0].qpsLoad.qps"],
         ),
-        ("name: t\nnamespace: {number: -1}".to_owned(), &["from 0"]),
+        (
+            "name: t\nnamespace: {number: -1}".to_owned(),
+            &["non-negative integer"],
+        ),
         (
             measurement(
                 "{method: NetworkPolicySoakMeasurement, identifier: net, params: {action: start}}",
             ),
-            &["(probe)", "makes a workload of its own", "skipSteps"],
+            &["(probe)", "generates its own workload", "skipSteps"],
         ),
         (
             measurement("{method: WaitForFinishedJobs, identifier: x, params: {action: gather}}"),
-            &["nothing starts WaitForFinishedJobs"],
+            &["WaitForFinishedJobs with identifier `x` has not been started"],
         ),
         ("name: {{.Nodes | NoSuch}}".to_owned(), &["config.yaml:1:"]),
         ("name: t".to_owned(), &["steps"]),
         (
             measurement("{method: WaitForRunningPod, identifier: x}"),
-            &["(probe)", "no method WaitForRunningPod"],
+            &[
+                "(probe)",
+                "unknown ClusterLoader2 measurement method WaitForRunningPod",
+            ],
         ),
         (
             phase(
                 "{namespaceList: [a, b], replicasPerNamespace: 1, tuningSet: q, \
                  objectBundle: [{basename: a, objectTemplatePath: in-a.yaml}]}",
             ),
-            &["in namespace a, its phase creates it in b"],
+            &["sets namespace a, but its phase creates it in b"],
         ),
     ] {
         let failure = load(&config, &[CONFIG_MAP, IN_A]).unwrap_err();
@@ -377,9 +383,9 @@ fn unknown_keys_are_ignored_and_told_of() {
     assert_eq!(
         test.notes,
         [
-            "nothing reads the key speed",
-            "nothing reads the key steps[0].measurements[0].params.unit",
-            "nothing reads the key tuningSets[0].qpsLoad.burst",
+            "unknown key speed is ignored",
+            "unknown key steps[0].measurements[0].params.unit is ignored",
+            "unknown key tuningSets[0].qpsLoad.burst is ignored",
         ]
     );
 }
@@ -392,9 +398,9 @@ fn what_is_not_measured_here_is_left_out_and_said() {
                   - {method: RestartApiserver, identifier: y}\n";
     let test = load(config, &[]).unwrap();
     for words in [
-        "chaosMonkey is not done",
-        "KubeStateMetricsLatency is not measured here",
-        "RestartApiserver cannot be done here",
+        "chaosMonkey is not supported",
+        "KubeStateMetricsLatency is not supported and is skipped",
+        "RestartApiserver is not supported; the step that uses it fails",
     ] {
         let mut notes = test.notes.iter().chain(&test.not_measured);
         let is_said = notes.any(|note| note.contains(words));
@@ -415,9 +421,9 @@ fn numbers_of_zero_are_clusterloader2_s() {
     .unwrap();
     assert_eq!(test.namespaces, 1);
     let lines = dry_run::describe(&test, 1).unwrap();
-    let line = "[step: 01]: 3 actions, the last one due after 0s";
+    let line = "[step: 01]: 3 actions, the last scheduled at 0s";
     assert!(lines.iter().any(|known| known == line), "{lines:?}");
-    let note = "timeLimit is 0: all actions start at once";
+    let note = "timeLimit is 0, so all actions start immediately";
     assert!(test.notes[0].contains(note), "{:?}", test.notes);
 }
 
@@ -453,7 +459,7 @@ fn steps_are_left_out_by_their_names() {
     let test = load_without(&["send", "sned"], &config, &files).unwrap();
     let names: Vec<&str> = test.steps.iter().map(|step| step.name.as_str()).collect();
     assert_eq!(names, ["[step: 01] wait", "[step: 02] rest"]);
-    assert_eq!(test.notes, ["skipSteps: there is no step `sned`"]);
+    assert_eq!(test.notes, ["skipSteps: step `sned` not found"]);
     assert!(load(&config, &files).is_err());
 }
 
@@ -505,6 +511,6 @@ fn an_empty_list_has_no_namespaces_and_the_last_tuning_set_of_a_name_counts() {
     let tuning = "tuningSets: [{name: q, qpsLoad: {qps: 50}}, {name: q, qpsLoad: {qps: 1}}]";
     let config = format!("name: t\n{tuning}\nsteps:\n{}{}", phase("[]"), phase("[a]"));
     let lines = dry_run::describe(&load(&config, &[IN_A]).unwrap(), 1).unwrap();
-    assert_eq!(lines[1], "[step: 01]: 0 actions, the last one due after 0s");
-    assert_eq!(lines[2], "[step: 02]: 2 actions, the last one due after 1s");
+    assert_eq!(lines[1], "[step: 01]: 0 actions, the last scheduled at 0s");
+    assert_eq!(lines[2], "[step: 02]: 2 actions, the last scheduled at 1s");
 }

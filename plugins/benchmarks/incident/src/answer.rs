@@ -41,7 +41,7 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
     if worst.is_none() && !course.undone.is_empty() {
         let why = course.undone.join(". ");
         return Ok(Verdict::failed(format!(
-            "no answer, as the incident did not happen in full: {why}"
+            "inconclusive: the incident was incomplete: {why}"
         )));
     }
     let mut sentences: Vec<String> = answers.iter().map(Answer::sentence).collect();
@@ -54,13 +54,13 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
             sentences.extend(missed);
             let sentences = sentences.join(". ");
             return Ok(Verdict::failed(format!(
-                "no answer, as this machine was too busy to send in time: run this on one with free cores. {sentences}"
+                "inconclusive: the load generator was saturated; run the incident on a machine with idle CPU cores. {sentences}"
             )));
         }
         // The API server has no metric for the quota of its database, so check the error messages.
         let is_full = |why: &String| why.contains("database space exceeded");
         let cause = match course.undone.iter().any(is_full) {
-            true => "the database of the API server, which is full: compact and defragment etcd, and disarm its alarm".to_owned(),
+            true => "the API server's database is full: compact and defragment etcd, then disarm its alarm".to_owned(),
             false => {
                 let more = each_millisecond(incident, one, &cause);
                 cause.sentence() + &more.unwrap_or_default()
@@ -68,7 +68,7 @@ pub(crate) fn give(incident: &Incident, course: &Course) -> Result<Verdict, Fail
         };
         sentences.push(format!("Cause: {cause}"));
         let undone = course.undone.iter();
-        sentences.extend(undone.map(|why| format!("The incident did not happen in full: {why}")));
+        sentences.extend(undone.map(|why| format!("The incident was incomplete: {why}")));
     }
     sentences.extend(missed);
     Ok(Verdict::passed_if(passed, sentences.join(". ")))
@@ -83,7 +83,8 @@ fn each_millisecond(incident: &Incident, answer: &Answer, cause: &Cause) -> Opti
     let delay_ms = webhook::delay_ms(&incident.happens, &slow.name)?;
     let Suffering { before, during, .. } = answer.suffering;
     let each = (during - before) * 1000.0 / delay_ms as f64;
-    let text = format!(". One more millisecond in it costs each request {each:.2} ms");
+    let text =
+        format!(". Each additional millisecond in the webhook adds {each:.2} ms to each request");
     each.is_finite().then_some(text)
 }
 
@@ -98,7 +99,8 @@ fn of_load(load: &Quiet, course: &Course) -> Result<Answer, Failure> {
     let (first, later): (Vec<_>, Vec<_>) = seconds.partition(is_before(course.begin_ns));
     let (second, third): (Vec<_>, Vec<_>) = later.into_iter().partition(is_before(course.last_ns));
     let suffering = Suffering::of(&first, &second, &third, course.end_ns).ok_or_else(|| {
-        let message = format!("{name}: the seconds before the incident have no answers");
+        let message =
+            format!("{name}: no baseline: no responses were received before the incident");
         Failure::new("load", message)
     })?;
     let labels = [Label::from(("load", name.as_str()))];
@@ -149,21 +151,25 @@ impl Answer {
         let before = seconds(before);
         let mut text = match (is_slower, during.is_finite()) {
             (true, true) => format!(
-                "{name} took {before}, during the incident {} (× {:.1})",
+                "{name}: median latency degraded from a baseline of {before} to {} during the incident (× {:.1})",
                 seconds(during),
                 self.suffering.factor()
             ),
-            (_, false) => format!("{name} took {before}, and had no answer during the incident"),
-            (false, true) => format!("{name} took {before}, and was no slower during the incident"),
+            (_, false) => {
+                format!("{name}: no responses during the incident (baseline latency {before})")
+            }
+            (false, true) => format!(
+                "{name}: no significant latency increase during the incident (baseline {before})"
+            ),
         };
         if failed > 0.0 {
-            text.push_str(&format!(", {:.1} % failed", failed * 100.0));
+            text.push_str(&format!(", {:.1}% of requests failed", failed * 100.0));
         }
         if self.suffering.is_hurt() {
             text.push_str(&match back_after {
-                Some(seconds) if seconds < 1.5 => "; back to normal at once".to_owned(),
-                Some(seconds) => format!("; back to normal after {seconds:.0} s"),
-                None => "; not back to normal at the end of the run".to_owned(),
+                Some(seconds) if seconds < 1.5 => "; recovered immediately".to_owned(),
+                Some(seconds) => format!("; recovery time {seconds:.0} s"),
+                None => "; not recovered by the end of the run".to_owned(),
             });
         }
         text

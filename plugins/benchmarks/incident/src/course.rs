@@ -92,8 +92,8 @@ pub(crate) fn run(incident: &Incident, webhooks: &[Called<'_>]) -> Result<Course
     let during = Servers::since(&reading)?;
     let measured = times.before + times.during + times.after;
     if end_ns > begin_ns + measured * SECOND_NS {
-        let message = "the incident went on when the quiet loads had ended, so nothing is known of the time after it: lower its \
-                       counts and rates, or raise `times.after`";
+        let message = "the incident outlasted the quiet loads, so the recovery time is unknown: lower the counts and rates of \
+                       the incident, or raise `times.after`";
         findings::warning("late-end", message);
     }
 
@@ -123,7 +123,7 @@ fn check(load: &Quiet) -> Result<(), Failure> {
     if let [first, .., last] = &*seconds {
         let length_ns = (last.begin_ns - first.begin_ns) / (seconds.len() as u64 - 1);
         if length_ns.abs_diff(SECOND_NS) > SECOND_NS / 2 {
-            let message = "an incident is judged by its seconds: leave out --interval";
+            let message = "an incident needs measurements at 1 s intervals: remove --interval";
             return Err(Failure::new("load", message));
         }
     }
@@ -131,9 +131,9 @@ fn check(load: &Quiet) -> Result<(), Failure> {
         return Ok(());
     }
     let why = if seconds.is_empty() {
-        "only loads that this process sends can be followed: leave out --local and --runner-image"
+        "an incident can only measure loads that this process sends: remove --local and --runner-image"
     } else {
-        "no request succeeded before the incident, so there is nothing to compare with; the errors of the load say why"
+        "no baseline: no request succeeded before the incident; see the errors of this load"
     };
     let message = format!("{name}: {why}");
     Err(Failure::new("load", message))
@@ -180,7 +180,7 @@ fn begin<'a>(
                     let why = created.messages.first().map_or("", String::as_str);
                     let failed = created.failed;
                     undone.push(format!(
-                        "{name}: {failed} of {count} could not be created: {why}"
+                        "{name}: cannot create {failed} of {count} objects: {why}"
                     ));
                 }
             }
@@ -206,10 +206,10 @@ fn end(running: Vec<Running<'_>>, undone: &mut Vec<String>) -> Result<(), Failur
                 let last_line = end.output.trim().lines().last().unwrap_or_default();
                 if end.exit_code > 0 {
                     let code = end.exit_code;
-                    undone.push(format!("a command ended with {code}: {last_line}"));
+                    undone.push(format!("a command exited with code {code}: {last_line}"));
                 } else if end.exit_code < 0 {
                     let message = format!(
-                        "a command was not done when the incident was over, so it was ended: {last_line}"
+                        "a command was still running at the end of the incident and was terminated: {last_line}"
                     );
                     findings::warning("command-ended", &message);
                 }

@@ -70,7 +70,7 @@ impl Config {
         };
         let used: Vec<&str> = used.into_iter().collect();
         let message = format!(
-            "`{name}` is no variable that this file uses; it uses {}",
+            "unknown variable `{name}`; this file uses: {}",
             used.join(", ")
         );
         Err(Failure::invalid_config(
@@ -191,7 +191,8 @@ impl Incident {
             return Ok(());
         }
         let message = format!(
-            "objects of {} may fill the server's database, which then takes no more writes: lower `count`, or confirm with `--set disposable=true` that nobody needs the cluster afterwards",
+            "{} of objects may fill the server's database, which then rejects writes: lower `count`, or pass \
+             `--set disposable=true` to confirm that the cluster is not needed after the run",
             kperf_text::bytes(bytes)
         );
         Err(Failure::invalid_config("disposable", message))
@@ -199,7 +200,7 @@ impl Incident {
 
     fn check(&self) -> Result<(), Failure> {
         if self.quiet.is_empty() {
-            let message = "name at least one load that may suffer";
+            let message = "must contain at least one load on which to measure the impact";
             return Err(Failure::invalid_config("quiet", message));
         }
         let names = self.quiet.iter().map(|load| &load.name);
@@ -208,7 +209,9 @@ impl Incident {
             .collect();
         for (at, name) in names.iter().enumerate() {
             if names.iter().take(at).any(|other| other == name) {
-                let message = format!("two parts of an incident cannot have the same name: {name}");
+                let message = format!(
+                    "duplicate name `{name}`: names in `quiet` and `happens` must be unique"
+                );
                 return Err(Failure::invalid_config("quiet", message));
             }
         }
@@ -225,7 +228,7 @@ impl Incident {
                 && !creates(name)
             {
                 let message = format!(
-                    "{}: `converts` needs a definition that `objects` creates, as {name} would not work afterwards",
+                    "{}: `converts` must name a CRD that `objects` creates, because {name} would be unusable after the run",
                     one.name
                 );
                 return Err(Failure::invalid_config("happens", message));
@@ -241,7 +244,8 @@ impl Incident {
         let creating: f64 = creating.sum();
         if creating > self.times.during as f64 {
             let message = format!(
-                "creating its objects, one list after the other, takes {creating:.0} s: raise `times.during` or the rates"
+                "creating the objects, one entry at a time, takes {creating:.0} s, which is longer than the incident: \
+                 raise `times.during` or the rates"
             );
             return Err(Failure::invalid_config("happens", message));
         }
@@ -262,7 +266,7 @@ impl Times {
 
     fn read(times: &Value) -> Result<Self, Failure> {
         let Value::Object(times) = times else {
-            let message = "write it as {before: 15s, during: 20s, after: 30s}";
+            let message = "expected a map such as {before: 15s, during: 20s, after: 30s}";
             return Err(Failure::invalid_config("times", message));
         };
         let mut read = Self::DEFAULT;
@@ -272,7 +276,7 @@ impl Times {
                 "during" => &mut read.during,
                 "after" => &mut read.after,
                 _ => {
-                    let message = "unknown key; known are before, during, after";
+                    let message = "unknown key; expected `before`, `during` or `after`";
                     return Err(Failure::invalid_config(format!("times.{key}"), message));
                 }
             };
@@ -290,7 +294,7 @@ impl Times {
             }
             *place = seconds.filter(|seconds| *seconds >= LEAST_SECONDS).ok_or_else(|| {
                 let message = format!(
-                    "has to be a time such as 20s, and at least {LEAST_SECONDS}s: with less, chance cannot be told from a change"
+                    "must be a duration of at least {LEAST_SECONDS}s, such as 20s; shorter periods cannot distinguish a change from noise"
                 );
                 Failure::invalid_config(format!("times.{key}"), message)
             })?;
@@ -332,7 +336,7 @@ impl Happening {
             let key = format!("{key}.webhook");
             let slow: Slow = typed(&key, webhook)?;
             if slow.resources.is_empty() && slow.converts.is_none() {
-                let message = "needs `resources` (whose changes wait for it) or `converts`";
+                let message = "requires `resources` (the resources whose changes call the webhook) or `converts`";
                 return Err(Failure::invalid_config(key, message));
             }
             What::Webhook(slow)
@@ -341,7 +345,7 @@ impl Happening {
         {
             What::Command(typed(&format!("{key}.command"), command)?)
         } else {
-            let message = "needs `requests` (a load), `manifest` (objects to create), or `webhook` or `command` alone";
+            let message = "expected `requests` (a load), `manifest` (objects to create), or only `webhook` or `command`";
             return Err(Failure::invalid_config(key, message));
         };
         Ok(Self { name, what })
@@ -355,7 +359,7 @@ fn named(key: &str, value: Value) -> Result<(String, Map<String, Value>), Failur
     {
         return Ok((name, map));
     }
-    Err(Failure::invalid_config(key, "needs a `name`"))
+    Err(Failure::invalid_config(key, "missing `name`"))
 }
 
 /// Rejects `duration` and `total`. The host's load profile parser validates all other keys.
@@ -366,7 +370,7 @@ fn load(key: &str, spec: &Map<String, Value>) -> Result<(), Failure> {
     {
         Some(length) => Err(Failure::invalid_config(
             format!("{key}.{length}"),
-            "`times` says how long loads are sent",
+            "not allowed here: `times` sets the duration of all loads",
         )),
         None => Ok(()),
     }

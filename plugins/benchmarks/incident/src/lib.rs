@@ -66,8 +66,8 @@ impl Benchmark for IncidentBenchmark {
             if created.failed > 0 {
                 let why = created.messages.first().map_or("", String::as_str);
                 let message = format!(
-                    "objects[{at}]: {} could not be created: {why}",
-                    created.failed
+                    "objects[{at}]: cannot create {}: {why}",
+                    kperf_text::count(created.failed, "object")
                 );
                 return Err(Failure::new("objects", message));
             }
@@ -86,20 +86,20 @@ fn plan(incident: &Incident) -> Vec<String> {
     let mut lines = Vec::new();
     for objects in &incident.objects {
         lines.push(format!(
-            "{} × {} before",
+            "{} × {}, created before the incident",
             objects.count(0),
             kind(&objects.manifest)
         ));
     }
     for load in &incident.quiet {
         lines.push(format!(
-            "{} all the time, for {} s before, {} s during and {} s after the incident",
+            "{}: a quiet load, sent for {} s before, {} s during and {} s after the incident",
             load.name, times.before, times.during, times.after
         ));
     }
     for one in &incident.happens {
         lines.push(match &one.what {
-            What::Load(_) => format!("{}: a load for {} s", one.name, times.during),
+            What::Load(_) => format!("{}: a load, sent for {} s", one.name, times.during),
             What::Objects(objects) => {
                 let count = objects.count(times.during);
                 format!(
@@ -112,7 +112,7 @@ fn plan(incident: &Incident) -> Vec<String> {
                 let asked = slow.resources.iter().chain(&slow.converts);
                 let asked: Vec<&str> = asked.map(String::as_str).collect();
                 format!(
-                    "{}: a webhook for {} takes {} ms",
+                    "{}: a webhook for {} with a delay of {} ms",
                     one.name,
                     asked.join(", "),
                     slow.delay_ms

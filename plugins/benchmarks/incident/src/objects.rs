@@ -73,7 +73,7 @@ impl Objects {
             || lacks("/kind")
             || lacks("/metadata/name") && lacks("/metadata/generateName")
         {
-            let message = "needs `apiVersion`, `kind` and `metadata.name`";
+            let message = "must have `apiVersion`, `kind` and `metadata.name`";
             return Err(invalid("manifest", message.to_owned()));
         }
         Ok(objects)

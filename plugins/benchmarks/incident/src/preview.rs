@@ -29,7 +29,8 @@ pub(crate) fn declare(incident: &Incident) {
                 operations.extend((0..count.min(max)).map(|index| scene::deletion(objects, index)));
                 if !is_own && count > max {
                     let name = &happening.name;
-                    let message = format!("{name}: only {max} of {count} objects were examined");
+                    let message =
+                        format!("{name}: the preview covers only {max} of {count} objects");
                     findings::warning("preview-incomplete", &message);
                 }
             }

@@ -163,7 +163,7 @@ fn undefined(name: &str) -> String {
         return "`$` is not followed by the name of a variable; write `$$` for a dollar sign"
             .to_owned();
     }
-    format!("there is no variable `{name}`; add it to `variables`, or write `$$` for a dollar sign")
+    format!("undefined variable `{name}`; add it to `variables`, or write `$$` for a dollar sign")
 }
 
 #[cfg(test)]

@@ -42,7 +42,7 @@ fn milliseconds<'de, D: Deserializer<'de>>(from: D) -> Result<u64, D::Error> {
     let ns = parse(&String::deserialize(from)?).ok();
     let ms = ns.and_then(|ns| u64::try_from(ns / 1_000_000).ok());
     ms.filter(|ms| (1..=MOST_MS).contains(ms))
-        .ok_or_else(|| D::Error::custom("`delay` has to be a time from 1ms to 25s"))
+        .ok_or_else(|| D::Error::custom("`delay` must be a duration between 1ms and 25s"))
 }
 
 /// Returns the configured delay of the webhook that API servers report as `name`.
@@ -117,7 +117,8 @@ impl Called<'_> {
         }
         let url = client["url"].as_str().unwrap_or_default();
         let message = format!(
-            "{}: the API server does not call this machine at {url}: let it through, or say with `webhook.address` where it reaches this machine. The simulator calls no webhooks",
+            "{}: the API server did not call the webhook at {url}: allow connections to this machine, or set \
+             `webhook.address` to an address that the server can reach. The simulator does not call webhooks",
             self.name
         );
         Err(Failure::new("unreachable", message))
@@ -176,7 +177,8 @@ impl Called<'_> {
             return Ok(());
         }
         Err(format!(
-            "{}: no request needed the webhook: a load has to change its `resources`, or to read what it converts",
+            "{}: no request triggered the webhook: a load must change one of its `resources`, or read the custom \
+             resources that it converts",
             self.name
         ))
     }

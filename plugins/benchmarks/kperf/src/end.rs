@@ -50,7 +50,7 @@ pub fn wait(phase: &load::Phase, work: Work) -> Result<Verdict, Failure> {
         Work::Done(text) if text.is_empty() => Verdict::passed(load),
         Work::Done(text) => Verdict::passed(format!("{load}; {text}")),
         Work::Failed(failure) => Verdict::failed(format!(
-            "{load}, but the workload beside them failed: {}",
+            "{load}, but the background workload failed: {}",
             failure.message
         )),
     })

@@ -85,7 +85,7 @@ fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
             break;
         }
         completed += 1;
-        run::progress("Jobs completed beside the load", completed, 0);
+        run::progress("background Jobs completed", completed, 0);
         cluster::delete(&kind(), job.namespace, job.name)?;
         if !reached(phase, &tracker, "gone", begun)? || phase.ended_within(PAUSE_MS)? {
             break;
@@ -101,8 +101,9 @@ fn rounds(phase: &load::Phase, job: &JobShape<'_>) -> Result<String, Failure> {
     run::report_metric("jobs_begun", begun as f64, "objects", &[]);
     run::report_metric("jobs_completed", completed as f64, "objects", &[]);
     Ok(format!(
-        "beside them the Job of {} pods was completed {completed} times",
-        job.pods
+        "the background Job of {} pods completed {completed} time{}",
+        job.pods,
+        if completed == 1 { "" } else { "s" }
     ))
 }
 
@@ -124,7 +125,7 @@ pub fn reached(
         if failed.is_some_and(|failed| failed.reached > 0) {
             return Err(Failure::new(
                 "job",
-                "a Job failed; its pods do not end as those on virtual nodes do",
+                "a Job failed: its pods did not succeed as pods on virtual nodes normally do",
             ));
         }
         if phase.ended_within(0)? {
@@ -134,7 +135,7 @@ pub fn reached(
     Err(Failure::new(
         "timeout",
         format!(
-            "{count} Jobs were to be {milestone} within {} minutes",
+            "timed out after {} minutes waiting for the number of {milestone} Jobs to reach {count}",
             PATIENCE_MS / 60_000
         ),
     ))

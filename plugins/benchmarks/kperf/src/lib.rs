@@ -62,7 +62,7 @@ impl ContentType {
 impl Load {
     /// Starts the load. Returns when its connections are open.
     pub fn start(&self, profile: &Value, runners: u32) -> Result<load::Phase, Failure> {
-        run::progress("the load runs", 0, 0);
+        run::progress("sending load", 0, 0);
         load::Phase::start(
             "load",
             &profile.to_string(),
@@ -98,7 +98,7 @@ impl<S: Scenario> Benchmark for Of<S> {
         run::describe(&text);
         if context.dry_run {
             findings::info("dry-run", &text);
-            return Ok(Verdict::passed("nothing was created, and nothing was sent"));
+            return Ok(Verdict::passed("nothing was created, and no load was sent"));
         }
         S::run(&context, &config)
     }

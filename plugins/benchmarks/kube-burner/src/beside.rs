@@ -61,12 +61,12 @@ impl Hooks {
             Err(failure) if failure.code == "denied" => {
                 let program = hook.cmd.first().cloned().unwrap_or_default();
                 if self.denied.insert(program) {
-                    let message = format!("hook `{command}` is not run: {}", failure.message);
+                    let message = format!("hook `{command}` was not run: {}", failure.message);
                     problems.add("hook-not-run", message);
                 }
             }
             Err(failure) => {
-                let message = format!("hook `{command}`: {}", failure.message);
+                let message = format!("cannot start hook `{command}`: {}", failure.message);
                 problems.add("hook-failed", message);
                 return Ok(true);
             }
@@ -89,8 +89,8 @@ fn wait(command: &str, program: &run::Program, problems: &mut Problems) -> Resul
     let end = program.wait(ms(LONGEST_NS))?;
     let how = match end.exit_code {
         0 => return Ok(false),
-        -1 => "was ended by a signal, or after four hours".to_owned(),
-        code => format!("ended with {code}"),
+        -1 => "was killed by a signal or timed out after 4 hours".to_owned(),
+        code => format!("exited with code {code}"),
     };
     let message = format!("hook `{command}` {how}: {}", end.output.trim());
     problems.add("hook-failed", message);
@@ -135,7 +135,7 @@ impl Watchers {
 fn report_failed(name: &str, job: &Job, what: &str, outcome: &load::Outcome) {
     if outcome.failed > 0 {
         let message = format!(
-            "{name} {}: {} of {} {what} failed; its errors say why",
+            "{name} {}: {} of {} {what} failed; see the errors of this phase in the report",
             job.name, outcome.failed, outcome.sent
         );
         findings::warning("watch-failed", &message);

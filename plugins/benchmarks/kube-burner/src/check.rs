@@ -23,11 +23,11 @@ pub(crate) fn all(file: &File) -> Result<(), Failure> {
         let place = format!("jobs[{at}]");
         let mut before = file.jobs.iter().take(at);
         if before.any(|other| other.name == job.name) {
-            let message = format!("{:?} is the name of another job, too", job.name);
+            let message = format!("duplicate job name {:?}", job.name);
             return Err(invalid(format!("{place}.name"), message));
         }
         if job.gc && file.global.wait_when_finished {
-            let message = "cannot be together with the global waitWhenFinished";
+            let message = "cannot be combined with global.waitWhenFinished";
             return Err(invalid(format!("{place}.gc"), message));
         }
         check_job(&place, job)?;
@@ -48,7 +48,10 @@ fn check_one_of(place: String, value: &str, known: &[&str]) -> Result<(), Failur
     if known.contains(&value) {
         return Ok(());
     }
-    let message = format!("{value:?} is none of {}", known.join(", "));
+    let message = format!(
+        "invalid value {value:?}: expected one of {}",
+        known.join(", ")
+    );
     Err(invalid(place, message))
 }
 
@@ -68,10 +71,13 @@ fn check_job(place: &str, job: &Job) -> Result<(), Failure> {
         &ends,
     )?;
     if job.job_iterations == 0 && matches!(&*job.job_type, "create" | "read") {
-        return Err(invalid(format!("{place}.jobIterations"), "must be above 0"));
+        return Err(invalid(
+            format!("{place}.jobIterations"),
+            "must be greater than 0",
+        ));
     }
     if !job.qps.is_finite() {
-        return Err(invalid(format!("{place}.qps"), "is no finite number"));
+        return Err(invalid(format!("{place}.qps"), "must be a finite number"));
     }
     if let Some(churn) = job.churn() {
         let modes = ["namespaces", "objects"];
@@ -80,7 +86,10 @@ fn check_job(place: &str, job: &Job) -> Result<(), Failure> {
     for (at, hook) in job.hooks.iter().enumerate() {
         check_one_of(format!("{place}.hooks[{at}].when"), &hook.when, &MOMENTS)?;
         if hook.cmd.is_empty() {
-            return Err(invalid(format!("{place}.hooks[{at}].cmd"), "is empty"));
+            return Err(invalid(
+                format!("{place}.hooks[{at}].cmd"),
+                "must not be empty",
+            ));
         }
     }
     Ok(())
@@ -89,7 +98,7 @@ fn check_job(place: &str, job: &Job) -> Result<(), Failure> {
 fn check_object(place: &str, job: &Job, object: &Object) -> Result<(), Failure> {
     // An empty selector would match every object of that kind in the cluster.
     if job.job_type != "create" && object.label_selector.is_empty() {
-        let message = format!("a job that does a {} needs one", job.job_type);
+        let message = format!("is required in a {} job", job.job_type);
         return Err(invalid(format!("{place}.labelSelector"), message));
     }
     if job.job_type == "patch" {
@@ -102,7 +111,7 @@ fn check_object(place: &str, job: &Job, object: &Object) -> Result<(), Failure> 
     let operation = &*object.kube_virt_op;
     if job.job_type == "kubevirt" && !kubevirt::OPERATIONS.contains(&operation) {
         let known = kubevirt::OPERATIONS.join(", ");
-        let message = format!("{operation:?} is none of {known}");
+        let message = format!("invalid value {operation:?}: expected one of {known}");
         return Err(invalid(format!("{place}.kubeVirtOp"), message));
     }
     if job.job_type == "kubevirt" {

@@ -62,7 +62,7 @@ pub(crate) fn run(
         if churn.mode == "objects" {
             replace_objects(execution, creation, churn, (cycles + 1, &mut made_in))?;
         } else if !replace_namespaces(execution, creation, churn)? {
-            let message = "there is no churn: the job created no namespaces";
+            let message = "churn was skipped: the job created no namespaces";
             findings::warning("no-churn", message);
             break;
         }
@@ -152,7 +152,7 @@ fn replace_namespaces(
             group.forget(entry.object.count(&iterations))?;
         }
     }
-    pause("wait before creating anew", churn.delete_delay.ns)?;
+    pause("wait before recreating", churn.delete_delay.ns)?;
     creation.create(execution, &iterations, true)?;
     Ok(true)
 }
@@ -194,7 +194,7 @@ fn replace_objects(
     for (found, gone) in &replaced {
         wait_gone(execution, work.job, found, *gone)?;
     }
-    pause("wait before creating anew", churn.delete_delay.ns)?;
+    pause("wait before recreating", churn.delete_delay.ns)?;
     let total = replaced.iter().map(|(_, gone)| gone).sum();
     let mut bulk = PacedBulk::new(format!("create {}", work.job.name), total);
     let mut oldest_first = Vec::new();

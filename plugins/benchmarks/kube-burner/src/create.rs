@@ -327,11 +327,11 @@ impl<'a> Creation<'a> {
         };
         let before_ns = groups().map(|group| group.pause_before_gc.ns).max();
         let after_ns = groups().map(|group| group.pause_after_gc.ns).max();
-        pause("pause before a group is deleted", before_ns.unwrap_or(0))?;
+        pause("pause before deleting a group", before_ns.unwrap_or(0))?;
         if groups().any(|group| group.gc) {
             let is_to_go = |entry: &Entry<'_>| entry.group_id() == id && entry.object.group.gc;
             self.delete(execution, is_to_go, self.work.job.wait_for_deletion)?;
-            pause("pause after a group is deleted", after_ns.unwrap_or(0))?;
+            pause("pause after deleting a group", after_ns.unwrap_or(0))?;
         }
         Ok(())
     }
@@ -392,7 +392,7 @@ impl<'a> Creation<'a> {
                     present if present == wanted => continue,
                     present => {
                         format!(
-                            "there are {present} objects of kind {kind} at its end, not {wanted}"
+                            "expected {wanted} {kind} objects at the end of the job, found {present}"
                         )
                     }
                 },
@@ -400,7 +400,7 @@ impl<'a> Creation<'a> {
                 // Creating the objects has already failed for the same reason.
                 Err(failure) if failure.code == "no-such-kind" => continue,
                 Err(failure) => format!(
-                    "objects of kind {kind} cannot be counted at its end: {}",
+                    "cannot count {kind} objects at the end of the job: {}",
                     failure.message
                 ),
             };

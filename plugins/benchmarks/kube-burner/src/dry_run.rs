@@ -84,16 +84,16 @@ fn say(line: &str) {
 fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
     let Work { job, templates } = work;
     let mut lines = vec![format!(
-        "job {}: {} {} iteration(s), {} objects a second",
+        "job {}: {}, {}, {} objects/s",
         job.name,
         job.job_type,
-        job.job_iterations,
+        kperf_text::count(job.job_iterations, "iteration"),
         job.per_sec()
     )];
     if preload::is_due(&work) {
         let images: Vec<String> = preload::images(work, run_id)?.into_iter().collect();
         let line = format!(
-            "job {}: pull {} to all nodes first (preLoadImages)",
+            "job {}: pre-pull {} on all nodes (preLoadImages)",
             job.name,
             images.join(", ")
         );
@@ -103,7 +103,7 @@ fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
     lines.extend(hooks.map(|hook| {
         let (command, when) = (hook.cmd.join(" "), &hook.when);
         format!(
-            "job {}: run `{command}` {when}, if --allow names it",
+            "job {}: run the {when} hook `{command}` if --allow permits it",
             job.name
         )
     }));
@@ -118,7 +118,7 @@ fn describe(run_id: &str, work: Work<'_>) -> Result<Vec<String>, Failure> {
                 &object.kind
             };
             lines.push(format!(
-                "job {}: {} {what} with {}",
+                "job {}: {} {what} with labels {}",
                 job.name,
                 job.job_type,
                 object.selector()

@@ -24,7 +24,8 @@ impl<'de> Deserialize<'de> for Duration {
             Value::String(text) => go_duration::parse(&text).map_err(D::Error::custom)?,
             written if written == 0 => 0,
             written => {
-                let message = format!("{written} has no unit; write a duration as in \"30s\"");
+                let message =
+                    format!("duration {written} has no unit; expected a value such as \"30s\"");
                 return Err(D::Error::custom(message));
             }
         };

@@ -200,7 +200,7 @@ impl<'a> Entry<'a> {
         let documents = self.template.objects(run_id, iteration, replica)?;
         let Some(mut object) = documents.into_iter().nth(self.document) else {
             let message = format!(
-                "job {}: {} has fewer documents in iteration {iteration} than in the first",
+                "job {}: template {} renders fewer YAML documents in iteration {iteration} than in the first iteration",
                 work.job.name, self.object.object_template
             );
             return Err(workload::invalid("config", message));

@@ -137,7 +137,11 @@ pub(crate) fn run(
         }
         None => {
             let (jobs, objects) = (windows.len(), execution.created);
-            let done = format!("{jobs} jobs done, {objects} objects created");
+            let done = format!(
+                "{} completed, {} created",
+                kperf_text::count(jobs, "job"),
+                kperf_text::count(objects, "object")
+            );
             match source.missing.first() {
                 Some(missing) => Verdict::failed(format!("{done}, but {missing}")),
                 None => Verdict::passed(done),

@@ -219,10 +219,13 @@ impl Found {
             }
             let counts = tracker.counts();
             let gone = counts.seen - counts.present;
-            run::progress("wait for objects to go", gone, counts.seen);
+            run::progress("wait for object deletion", gone, counts.seen);
             if left_ms <= NEWS_MS {
                 let (left, kind) = (counts.present, &self.kind.kind);
-                let message = format!("{left} of {} {kind} are still there", counts.seen);
+                let message = format!(
+                    "timed out waiting for deletion: {left} of {} {kind} objects still exist",
+                    counts.seen
+                );
                 problems.add("deletion-timeout", message);
                 return Ok(());
             }

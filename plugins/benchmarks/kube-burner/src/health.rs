@@ -24,7 +24,7 @@ fn check_nodes(problems: &mut Problems) -> Result<(), Failure> {
     let nodes = match Tracker::start(&options) {
         Ok(nodes) => nodes,
         Err(failure) if matches!(&*failure.code, "denied" | "forbidden") => {
-            let message = format!("the health of nodes is not known: {}", failure.message);
+            let message = format!("cannot check the health of the nodes: {}", failure.message);
             problems.add("health-unknown", message);
             return Ok(());
         }

@@ -58,14 +58,14 @@ pub(crate) fn check(object: &Object) -> Result<(), (String, String)> {
     if text(object, "volumeName").is_empty() {
         return refused(
             "volumeName",
-            "is needed: the name of a DataVolume or a claim",
+            "is required: the name of a DataVolume or PersistentVolumeClaim",
         );
     }
     if !["", "disk", "lun"].contains(&text(object, "diskType")) {
-        return refused("diskType", "is neither disk nor lun");
+        return refused("diskType", "must be disk or lun");
     }
     if !["", "none", "writethrough", "writeback"].contains(&text(object, "cache")) {
-        return refused("cache", "is none of none, writethrough, writeback");
+        return refused("cache", "must be none, writethrough or writeback");
     }
     Ok(())
 }
@@ -144,7 +144,8 @@ fn volume(object: &Object, namespace: &str) -> Result<Value, Failure> {
     } else if is_there("v1", "PersistentVolumeClaim")? {
         json!({"persistentVolumeClaim": {"claimName": name, "hotpluggable": true}})
     } else {
-        let message = format!("{namespace} has neither a DataVolume nor a claim {name}");
+        let message =
+            format!("no DataVolume or PersistentVolumeClaim named {name} in namespace {namespace}");
         return Err(Failure::new("not-found", message));
     };
     let device = match text(object, "diskType") {

@@ -167,7 +167,7 @@ fn call_services(
     ) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
-                "{SERVICES} is not measured but for LoadBalancer: {}",
+                "{SERVICES} is not measured, except for its LoadBalancer condition: {}",
                 failure.message
             );
             findings::warning("not-measured", &message);
@@ -185,7 +185,8 @@ fn give_up(name: &str, has_limits: bool, failure: Failure) -> Result<Option<Stri
     }
     let message = format!("{name} is not measured: {}", failure.message);
     findings::warning("not-measured", &message);
-    Ok(has_limits.then(|| format!("{name} is not measured, so its thresholds are not kept")))
+    Ok(has_limits
+        .then(|| format!("the thresholds of {name} failed because it could not be measured")))
 }
 
 /// Warns about thresholds for which no job had any objects. As in kube-burner, they do not fail the run.
@@ -204,7 +205,7 @@ pub(crate) fn note_unjudged(execution: &Execution<'_>) {
     });
     let names: BTreeSet<&str> = names.collect();
     for name in names.difference(&execution.measured_names) {
-        let message = format!("{name} has measured no objects, so its thresholds were not judged");
+        let message = format!("{name} has no samples, so its thresholds were not evaluated");
         findings::warning("not-measured", &message);
     }
 }
@@ -249,7 +250,7 @@ impl Measured {
             // The user was already warned about unsupported measurements before the first job.
             if conditions(&name).is_none() && !thresholds.is_empty() {
                 unjudged.push(format!(
-                    "{name} is not measured here, so its thresholds are not kept"
+                    "the thresholds of {name} failed because this measurement is not supported"
                 ));
             }
             if name == policies::NAME {
@@ -411,7 +412,7 @@ impl Measured {
                 let own = own.iter().filter(|_| *name != "Lost");
                 missed.extend(own.map(|threshold| {
                     format!(
-                        "{}: nothing was seen to be {name}, so its threshold of {} is not kept",
+                        "{}: no object reached {name}, so its threshold of {} failed",
                         measure.name,
                         go_duration::text(u64::try_from(threshold.threshold.ns).unwrap_or(0))
                     )

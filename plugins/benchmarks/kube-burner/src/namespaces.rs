@@ -118,7 +118,7 @@ impl Namespaces {
                         report_found(name, work)?;
                         break None;
                     }
-                    run::progress(&format!("wait for namespace {name} to go"), 0, 0);
+                    run::progress(&format!("wait for namespace {name} to terminate"), 0, 0);
                     let timeout_ms = ms(job.max_wait_ns());
                     cluster::wait_namespaces_gone(&[name.to_owned()], timeout_ms)?;
                 }
@@ -186,12 +186,14 @@ fn report_found(name: &str, work: Work<'_>) -> Result<(), Failure> {
     let job = &*work.job.name;
     let is_of_earlier_run = stored(name)?["metadata"]["labels"][JOB_LABEL] == job;
     let more = if is_of_earlier_run {
-        format!("; it is of an earlier run of job {job}, which kube-burner would delete first")
+        format!(
+            "; it is left over from an earlier run of job {job}, and kube-burner would delete it first"
+        )
     } else {
         String::new()
     };
     let message = format!(
-        "namespace {name} is there already: it is used, and stays with what is in it{more}"
+        "namespace {name} already exists: it is reused, and neither it nor its existing objects will be deleted{more}"
     );
     findings::warning("namespace-found", &message);
     Ok(())

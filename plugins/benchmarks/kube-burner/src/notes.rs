@@ -48,7 +48,7 @@ const FORMER: &[(&str, &str)] = &[
     ("churnPercent", "churnConfig.percent"),
     ("churnDelay", "churnConfig.delay"),
     ("churnDeletionStrategy", "global.deletionStrategy"),
-    ("beforeCleanup", "a hook with when: beforeCleanup"),
+    ("beforeCleanup", "a hook with `when: beforeCleanup`"),
 ];
 
 impl File {
@@ -59,17 +59,17 @@ impl File {
         all.filter_map(|measurement| {
             let limits = match measurement.thresholds.len() {
                 0 => "",
-                _ => ", so that its thresholds are not kept",
+                _ => ", so its thresholds will fail",
             };
             let name = &measurement.name;
             match measure::conditions(name) {
                 None if name == "pprof" => {
                     let mut targets = measurement.pprof_targets.iter();
                     targets.any(PprofTarget::has_certificate).then(|| {
-                        format!("{name} leaves out targets with a certificate: no key is copied into a pod")
+                        format!("{name} skips targets that need a client certificate: private keys are not copied into pods")
                     })
                 }
-                None => Some(format!("{name} is not measured here{limits}")),
+                None => Some(format!("{name} is not supported{limits}")),
                 Some(_) => None,
             }
         })
@@ -85,7 +85,7 @@ impl File {
         let hooks = hooks.filter(|hook| hook.when == "afterCleanup");
         let hooks = hooks.map(|hook| {
             let command = hook.cmd.join(" ");
-            format!("the hook `{command}` is not run: afterCleanup needs a job with gc")
+            format!("hook `{command}` will not run: afterCleanup requires a job with gc")
         });
         // Without a propagation policy, API servers orphan the pods of these two kinds.
         let deleting = self.jobs.iter().filter(|job| job.job_type == "delete");
@@ -94,7 +94,7 @@ impl File {
             .map(|object| &*object.kind);
         let owners = kinds.filter(|kind| matches!(*kind, "Job" | "ReplicationController"));
         let owners = BTreeSet::from_iter(owners).into_iter().map(|kind| {
-            format!("the pods of each {kind} that a job deletes are deleted, too; kube-burner leaves them")
+            format!("deleting a {kind} also deletes its pods, whereas kube-burner orphans them")
         });
         hooks.chain(owners).collect()
     }
@@ -136,8 +136,10 @@ impl File {
                     continue;
                 }
                 let message = match FORMER.iter().find(|(former, _)| former == key) {
-                    Some((_, today)) => format!("kube-burner has {today} instead"),
-                    None => "kube-burner has no such key".to_owned(),
+                    Some((_, today)) => {
+                        format!("this key was removed from kube-burner; use {today} instead")
+                    }
+                    None => "unknown key".to_owned(),
                 };
                 return Err(invalid(format!("{place}{key}"), message));
             }

@@ -37,11 +37,11 @@ pub(crate) fn check(file: &File) -> Result<(), Failure> {
     match (file.jobs.is_empty(), &file.measure) {
         (true, _) if !has_work => Err(invalid(
             "config",
-            "there are no jobs, and neither global.measurements nor global.clusterHealth",
+            "nothing to do: the file has no jobs, global.measurements or global.clusterHealth",
         )),
         (false, Some(_)) => Err(invalid(
             "measure",
-            "is for files without jobs: a job is measured as long as it runs",
+            "applies only to files without jobs; a job is measured for as long as it runs",
         )),
         _ => Ok(()),
     }
@@ -52,12 +52,12 @@ pub(crate) fn described(file: &File) -> String {
     let measurements = file.global.measurements.iter();
     let names: Vec<&str> = measurements.map(|one| &*one.name).collect();
     if names.is_empty() {
-        return "look at the health of the cluster".to_owned();
+        return "check the health of the cluster".to_owned();
     }
     let observe = file.measure.clone().unwrap_or_default();
     let objects = match &*observe.selector {
         "" => "all objects".to_owned(),
-        selector => format!("objects with {selector}"),
+        selector => format!("objects with labels {selector}"),
     };
     let duration = go_duration::text(u64::try_from(observe.duration.ns).unwrap_or(0));
     format!("measure {} of {objects} for {duration}", names.join(", "))
@@ -83,7 +83,7 @@ pub(crate) fn run(execution: &mut Execution<'_>) -> Result<(), Failure> {
         None,
     )?;
     if measured.is_empty() {
-        let message = "nothing that the file names is measured here";
+        let message = "nothing to measure: none of the measurements in the file is available";
         execution.problems.add("not-measured", message.to_owned());
         return Ok(());
     }

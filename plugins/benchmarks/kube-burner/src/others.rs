@@ -194,10 +194,7 @@ fn operate(
         }
     }
     if let Some(first) = unfit.first() {
-        let message = format!(
-            "{first} ({} of {total} operations are left out)",
-            unfit.len()
-        );
+        let message = format!("{first} ({} of {total} operations skipped)", unfit.len());
         execution.problems.add("operation-failed", message);
     }
     let (outcome, failures) = bulk.finish(&mut execution.limiter)?;
@@ -277,7 +274,9 @@ fn patch(
             let named = body["metadata"]["name"].as_str().unwrap_or_default();
             if !["", &target.name].contains(&named) {
                 let (file, name) = (&object.object_template, &target.name);
-                let message = format!("{file} names {named}, so it cannot be applied to {name}");
+                let message = format!(
+                    "cannot apply {file} to {name}: the patch sets metadata.name to {named}"
+                );
                 return Err(Failure::new("not-found", message));
             }
             if let Some(metadata) = manifest::fields_at(&mut body, &["metadata"]) {

@@ -43,8 +43,9 @@ pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failu
             Ok(Pulled::To(nodes)) => {
                 let took_ms = (run::now_ns() - began_ns) / 1_000_000;
                 let message = format!(
-                    "job {job}: {} images were pulled to {nodes} nodes beforehand, in {}",
-                    images.len(),
+                    "job {job}: pre-pulled {} on {} in {}",
+                    kperf_text::count(images.len(), "image"),
+                    kperf_text::count(nodes, "node"),
                     go_duration::text(took_ms * 1_000_000)
                 );
                 findings::info("images-pulled", &message);
@@ -55,7 +56,7 @@ pub(crate) fn pull(works: &[Work<'_>], context: &RunContext) -> Result<(), Failu
             Err(failure) => failure.message,
         };
         let message = format!(
-            "job {job}: images are not all pulled beforehand, so that times of its pods may include it: {why}"
+            "job {job}: not all images were pre-pulled, so pod latencies may include image pulls: {why}"
         );
         findings::warning("images-not-pulled", &message);
     }
@@ -110,7 +111,11 @@ fn has_nodes(work: &Work<'_>) -> Result<bool, Failure> {
     match Tracker::start(&options.milestone(Milestone::new("created"))) {
         Ok(nodes) if nodes.counts().seen == 0 => {
             let job = &work.job.name;
-            run::progress(&format!("job {job}: no node has to pull images"), 0, 0);
+            run::progress(
+                &format!("job {job}: no real nodes; skipping the image pre-pull"),
+                0,
+                0,
+            );
             Ok(false)
         }
         Err(failure) if failure.code == "interrupted" => Err(failure),
@@ -152,17 +157,17 @@ fn on_all_nodes(
                 let labels = selector(&work.job.pre_load_node_labels);
                 let labels = Some(labels).filter(|labels| !labels.is_empty());
                 let labels = labels.map_or_else(String::new, |labels| format!(" with {labels}"));
-                let why = format!("no node{labels} takes the pods of a DaemonSet");
+                let why = format!("the pre-pull DaemonSet cannot be scheduled on any node{labels}");
                 return Ok(Pulled::Not(why));
             }
             Some(nodes) if pulled >= all => return Ok(Pulled::To(nodes)),
             None if waited_ns >= LONGEST_UNSEEN_NS.min(period_ns) => {
-                let why = "no controller makes the pods of a DaemonSet";
+                let why = "no controller has processed the pre-pull DaemonSet";
                 return Ok(Pulled::Not(why.to_owned()));
             }
             _ if waited_ns >= period_ns => {
                 return Ok(Pulled::Not(format!(
-                    "{pulled} of {all} were pulled within its preLoadPeriod of {}",
+                    "only {pulled} of {all} image pulls finished within the preLoadPeriod of {}",
                     go_duration::text(period_ns)
                 )));
             }

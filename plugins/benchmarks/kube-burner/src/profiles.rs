@@ -110,7 +110,7 @@ impl Profiles {
             Err(failure) if failure.code == "not-found" => {
                 let names = self.names.join(", ");
                 let message = format!(
-                    "alerts and metrics of {names} are not looked at: name their Prometheus with --prometheus URL"
+                    "alerts and metrics in {names} are not evaluated; specify a Prometheus server with --prometheus URL"
                 );
                 findings::warning("not-measured", &message);
                 *self = Self::default();
@@ -120,8 +120,9 @@ impl Profiles {
         }
         match self.missing.first() {
             Some(name) => {
-                let message =
-                    format!("{name} cannot be read; profiles are files beside the configuration");
+                let message = format!(
+                    "cannot read profile {name}; expected a file relative to the configuration file"
+                );
                 Err(invalid("metricsEndpoints", message))
             }
             None => Ok(()),
@@ -152,7 +153,7 @@ impl Profiles {
     ) -> Result<(), Failure> {
         let is_due = |query: &&Query| window.has_metrics || !query.expr.is_empty();
         for query in self.queries.iter().filter(is_due) {
-            run::progress(&format!("ask Prometheus about job {}", window.job), 0, 0);
+            run::progress(&format!("query Prometheus for job {}", window.job), 0, 0);
             let now_ns = run::now_ns();
             if query.instant && query.capture_start {
                 let expression = query.at(
@@ -259,7 +260,7 @@ impl Query {
         }
         if samples.len() > MOST_SERIES {
             let message = format!(
-                "{name} has {} series in job {}, of which {MOST_SERIES} are reported",
+                "{name} has {} series in job {}; only the first {MOST_SERIES} are reported",
                 samples.len(),
                 window.job
             );

@@ -79,7 +79,7 @@ pub fn read(
     };
     let document = Node::first(&rendered, Rules::Go);
     let document =
-        document.map_err(|why| invalid("config", format!("{shown} is not YAML: {why}")))?;
+        document.map_err(|why| invalid("config", format!("{shown} is not valid YAML: {why}")))?;
     no_key_twice("config", path, &rendered)?;
     let mut document = with_set(document, &config.set)?;
     let names_jobs = document
@@ -118,13 +118,14 @@ pub fn read(
     check::all(&file).map_err(placed)?;
     // Without the `jobs` key, the file only measures the activity of other clients.
     if names_jobs && file.jobs.is_empty() {
-        let message = "there are none; leave the key out to measure what others do";
+        let message =
+            "must not be empty; omit the key to only measure the activity of other clients";
         return Err(placed(invalid("jobs", message)));
     }
     let mut notes = file.left_out();
     let given = || config.variables.keys();
     notes.extend(unread(given(), &template.variables(given())).map(|unread| {
-        format!("{unread}; values of the file are set by their paths, such as jobs.0.qps")
+        format!("{unread}; to override a value in the file, use its path, such as jobs.0.qps")
     }));
     let search_path = SearchPath::new(config);
     let (templates, missing) = templates(&file, &search_path, &functions, read_file)?;
@@ -174,8 +175,8 @@ fn unnamed(texts: &[&Template], unknown: &BTreeSet<String>) -> Vec<String> {
     let computed = texts.iter().flat_map(|text| text.computed_names());
     let notes = computed.map(|at| {
         format!(
-            "{}:{}: `{}` is empty, as it computes the name of its variable ({}): name it in a comment of the file, \
-             {{{{/* \"{first}\" */}}}}",
+            "{}:{}: `{}` is empty because the name of its environment variable is computed ({}); mention the name in a \
+             comment in the file: {{{{/* \"{first}\" */}}}}",
             at.source,
             at.line,
             at.expression,
@@ -224,10 +225,17 @@ fn variables(
             .or_else(|failure| read_file(&in_working_directory).map_err(|_| failure))?;
         no_key_twice("userData", path, &text)?;
         let given = Node::first(&text, Rules::Go).and_then(|document| document.value());
-        match given.map_err(|why| invalid("userData", format!("{path} is not YAML: {why}")))? {
+        match given
+            .map_err(|why| invalid("userData", format!("{path} is not valid YAML: {why}")))?
+        {
             Value::Null => {}
             Value::Object(given) => variables.extend(given),
-            _ => return Err(invalid("userData", format!("{path} has no keys"))),
+            _ => {
+                return Err(invalid(
+                    "userData",
+                    format!("{path} must contain a mapping"),
+                ));
+            }
         }
     }
     variables.extend(config.variables.clone());
@@ -266,15 +274,15 @@ fn put(document: &mut Value, path: &str, value: &Value) -> Result<(), String> {
                 let index = key.parse::<usize>().ok();
                 index
                     .and_then(|index| items.get_mut(index))
-                    .ok_or_else(|| format!("{key:?} is none of the {count} there are"))?
+                    .ok_or_else(|| format!("invalid index {key:?} for a list of length {count}"))?
             }
             other => {
                 if other.is_null() {
                     *other = Value::Object(Map::new());
                 }
-                let fields = other
-                    .as_object_mut()
-                    .ok_or_else(|| format!("there is nothing below which {key:?} could be"))?;
+                let fields = other.as_object_mut().ok_or_else(|| {
+                    format!("cannot set {key:?}: its parent is not a mapping or a list")
+                })?;
                 fields.entry(key).or_insert(Value::Null)
             }
         };
@@ -320,7 +328,7 @@ fn templates(
             };
             if template.is_none() && !name.is_empty() {
                 missing.push(format!(
-                    "job {}: the patch {name} is left out, as there is no such file",
+                    "job {}: patch {name} is skipped: file not found",
                     job.name
                 ));
             }

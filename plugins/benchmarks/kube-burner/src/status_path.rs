@@ -37,7 +37,7 @@ pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
             Step::Index(number) => path.push_str(&format!("/{number}")),
             Step::ToString => is_printed = true,
             Step::Downcase => is_lower = true,
-            Step::Select(..) => return Err("`select` is understood after `[]` only".to_owned()),
+            Step::Select(..) => return Err("`select` is supported only after `[]`".to_owned()),
             Step::Each => match (steps.next(), steps.peek()) {
                 (Some(Step::Select(field, value)), _) => {
                     path.push_str(&format!("/[{field}={value}]"));
@@ -51,7 +51,11 @@ pub(crate) fn check(status: &StatusPath) -> Result<Check, String> {
                         value: None,
                     });
                 }
-                _ => return Err("`[]` is understood before `select` and a last field".to_owned()),
+                _ => {
+                    return Err(
+                        "`[]` is supported only before `select` or the last field".to_owned()
+                    );
+                }
             },
         }
     }
@@ -84,7 +88,7 @@ fn escaped(name: &str) -> String {
 }
 
 fn not_understood(rest: &str) -> String {
-    format!("`{rest}` is not understood")
+    format!("unsupported jq syntax at `{rest}`")
 }
 
 /// Parses steps up to the end or an unmatched closing parenthesis.
@@ -152,7 +156,7 @@ fn expect(rest: &mut &str, token: &str) -> Result<(), String> {
     if take(rest, token) {
         Ok(())
     } else {
-        Err(format!("`{token}` is missing before `{rest}`"))
+        Err(format!("expected `{token}` before `{rest}`"))
     }
 }
 

@@ -115,7 +115,7 @@ impl Exponential {
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "positive, and saturating is right"
+        reason = "the value is positive, and saturation is intended"
     )]
     fn increase(&self, start: u64, step: u64) -> u64 {
         if step <= self.warmup_steps {

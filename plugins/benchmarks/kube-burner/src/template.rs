@@ -118,7 +118,7 @@ impl ObjectTemplate {
         let twice = key_twice(&self.text("", 0, 1).ok()?)?;
         let name = self.template.name();
         Some(format!(
-            "{name}, when rendered: {twice}; the last one counts"
+            "{name}, when rendered: {twice}; the last value is used"
         ))
     }
 
@@ -128,8 +128,8 @@ impl ObjectTemplate {
         let name = self.template.name();
         (1..all).contains(&written).then(|| {
             format!(
-                "{name} has {all} documents when rendered, and all are created; kube-burner creates only {written}, as it counts \
-                 them before rendering, and up to the first empty one"
+                "{name} has {all} documents when rendered, and all are created; kube-burner creates only {written}, because it \
+                 counts the documents before rendering and stops at the first empty one"
             )
         })
     }

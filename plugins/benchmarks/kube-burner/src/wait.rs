@@ -237,7 +237,9 @@ impl Awaited {
             if run::now_ns() >= deadline {
                 let seconds = job.max_wait_ns() / 1_000_000_000;
                 let kind = &self.kind.kind;
-                let message = format!("{ready} of {all} {kind} were ready within {seconds} s");
+                let message = format!(
+                    "timed out after {seconds} s: {ready} of {all} {kind} objects were ready"
+                );
                 problems.add("wait-timeout", message);
                 return Ok(());
             }

@@ -1,6 +1,6 @@
 //! Tests the loading of kube-burner configurations, from text to jobs and objects.
 
-#![expect(clippy::unwrap_used, reason = "a test's own helpers may fail it")]
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use kperf_sdk::{Failure, benchmark::RunContext};
 use kube_burner::{Config, Source};
@@ -117,7 +117,7 @@ fn what_is_wrong_names_its_place() {
     let mut set = config;
     set["set"] = json!({"jobs.7.qps": 1});
     let outside = error(&set, POD);
-    assert!(outside.contains("none of the 2"), "{outside}");
+    assert!(outside.contains("for a list of length 2"), "{outside}");
 }
 
 #[test]
@@ -166,17 +166,17 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
         (
             json!([{"name": "a", "jobType": "delete", "objects": [{"kind": "Namespace"}]}]),
             "jobs[0].objects[0].labelSelector",
-            "needs one",
+            "is required in a delete job",
         ),
         (
             json!([{"name": "a", "objects": pod}, {"name": "a", "objects": pod}]),
             "jobs[1].name",
-            "another job",
+            "duplicate job name",
         ),
         (
             json!([{"name": "a", "jobIteration": 5, "objects": pod}]),
             "jobs[0].jobIteration",
-            "no such key",
+            "unknown key",
         ),
         (
             json!([{"name": "a", "churnCycles": 5, "objects": pod}]),
@@ -186,7 +186,7 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
         (
             json!([{"name": "a", "jobIterations": 0, "objects": pod}]),
             "jobs[0].jobIterations",
-            "above 0",
+            "greater than 0",
         ),
         (
             json!([{"name": "a", "churnConfig": {"duration": 3600}, "objects": pod}]),
@@ -203,7 +203,7 @@ fn what_would_act_on_everything_or_look_kept_is_refused() {
             json!([{"name": "a", "jobType": "kubevirt", "objects": [{"kubeVirtOp": "add-volume",
                 "labelSelector": {"a": "b"}}]}]),
             "jobs[0].objects[0].inputVars.volumeName",
-            "is needed",
+            "is required",
         ),
         (limit("Raedy", "P99"), "conditionType", "Ready"),
         (limit("Ready", "p99"), "metric", "P99"),
@@ -225,7 +225,7 @@ fn pods_that_kube_burner_would_leave_are_named() {
     let jobs = json!({"kind": "Job", "apiVersion": "batch/v1", "labelSelector": {"a": "b"}});
     let source = checked(json!([{"jobType": "delete", "objects": [jobs]}])).unwrap();
     assert!(
-        source.notes[0].starts_with("the pods of each Job"),
+        source.notes[0].starts_with("deleting a Job also deletes its pods"),
         "{:?}",
         source.notes
     );

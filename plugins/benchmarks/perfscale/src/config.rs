@@ -231,19 +231,21 @@ impl Config {
             (Some(_), Some(key)) => Err(invalid(
                 *key,
                 format!(
-                    "belongs to a single workload and cannot stand beside workloads: remove {key}, or workloads"
+                    "is a single-workload key and cannot be combined with workloads; remove {key} or workloads"
                 ),
             )),
             (None, Some(key)) if self.global_config.is_some() => Err(invalid(
                 "globalConfig",
-                format!("belongs to workloads and cannot stand beside {key} of a single workload"),
+                format!(
+                    "applies only to workloads and cannot be combined with the single-workload key {key}"
+                ),
             )),
             (None, None) => Err(invalid(
                 "workloads",
-                "at least one workload is needed (or object and count of a single one)",
+                "at least one workload is required (or object and count for a single workload)",
             )),
             (Some(workloads), None) if workloads.is_empty() => {
-                Err(invalid("workloads", "at least one workload is needed"))
+                Err(invalid("workloads", "at least one workload is required"))
             }
             (Some(workloads), None) => {
                 self.global_limit()?;

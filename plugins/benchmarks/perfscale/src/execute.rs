@@ -41,8 +41,8 @@ fn tell(plan: &Plan) {
         findings::info("workload", message);
     }
     if plan.workloads.iter().any(|one| one.workload.cleanup) {
-        let message = "in the end, one request deletes all objects, with their own grace period; perfscale-load-generator \
-                       deletes them one by one, without any";
+        let message = "cleanup deletes all objects in one request, with their own grace period; perfscale-load-generator \
+                       deletes them one by one, without a grace period";
         findings::info("workload", message);
     }
 }
@@ -60,7 +60,7 @@ pub(crate) fn run_plan(plan: &Plan) -> Result<Verdict, Failure> {
         }
     }
     Ok(match problems.0.first() {
-        None => Verdict::passed(format!("{objects} objects came up")),
+        None => Verdict::passed(format!("{} created", kperf_text::count(objects, "object"))),
         Some(first) => Verdict::failed(first.clone()),
     })
 }
@@ -71,17 +71,18 @@ pub(crate) fn describe(context: &RunContext, plan: &Plan) -> Result<Verdict, Fai
     for workload in &plan.workloads {
         let settings = &workload.workload;
         let pace = pace(plan, workload).map_or_else(
-            || "as fast as the server takes them".to_owned(),
-            |pace| format!("{} a second, {} at once", pace.per_sec, pace.burst),
+            || "no rate limit".to_owned(),
+            |pace| format!("{} objects/s, burst {}", pace.per_sec, pace.burst),
         );
         let line = format!(
-            "workload {}: {} iteration(s), objects {pace}",
-            workload.title, settings.iterations
+            "workload {}: {}, {pace}",
+            workload.title,
+            kperf_text::count(settings.iterations, "iteration")
         );
         findings::info("dry-run", &line);
         for object in &workload.objects {
             let line = format!(
-                "  {} {} in each iteration, the first in namespace {}: running means {}",
+                "  {} {} per iteration, the first in namespace {}; considered running at milestone {}",
                 object.object.replicas,
                 object.kind.kind,
                 object.namespace(1),

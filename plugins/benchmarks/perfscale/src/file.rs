@@ -134,7 +134,7 @@ impl Workload {
         };
         if workload.objects.is_empty() {
             let key = format!("{key}.objects");
-            return Err(invalid(key, "at least one object is needed"));
+            return Err(invalid(key, "at least one object is required"));
         }
         let objects = workload
             .objects
@@ -176,7 +176,7 @@ impl Workload {
         let mut notes = Vec::new();
         if timeout_ns <= 30 * SEC {
             notes.push(
-                "timeout: perfscale-load-generator takes 5m for a timeout of 30s or less; here it is what is written"
+                "timeout: perfscale-load-generator replaces a timeout of 30s or less with 5m; kperf-host uses the configured value"
                     .to_owned(),
             );
         }
@@ -203,8 +203,8 @@ impl Workload {
                     return Err(invalid("churn", message));
                 }
                 notes.push(
-                    "churn: perfscale-load-generator deletes one object more in each cycle than it creates; here there are \
-                     always as many as count says"
+                    "churn: perfscale-load-generator deletes one more object than it creates in each cycle; kperf-host keeps \
+                     the number of objects at count"
                         .to_owned(),
                 );
                 let pause = config.min_churn_sleep.unwrap_or_default();
@@ -248,7 +248,7 @@ impl Object {
             (None, Some(text)) => Source::Text(text.clone()),
             (Some(_), Some(_)) => {
                 let key = format!("{key}.objectTemplate");
-                return Err(invalid(key, "cannot stand beside templateFile"));
+                return Err(invalid(key, "cannot be combined with templateFile"));
             }
             _ => return Err(invalid(format!("{key}.templateFile"), "is required")),
         };
@@ -281,7 +281,7 @@ impl Object {
             // A single workload has no iterations.
             if variables.contains_key(name) && !(is_single && name == "iteration") {
                 let key = format!("{key}.inputVars.{name}");
-                return Err(invalid(key, "is set by the workload: choose another name"));
+                return Err(invalid(key, "is set by the workload; choose another name"));
             }
         }
         let readiness = match &object.readiness {
@@ -309,24 +309,25 @@ fn read_checks(key: &str, checks: &[CheckConfig]) -> Result<Vec<Check>, Failure>
 
 /// Validates a DNS label, or a prefix that must leave space for a suffix of up to 10 digits.
 pub(crate) fn check_namespace(key: &str, name: &str, is_prefix: bool) -> Result<(), Failure> {
-    let (most, what, verb) = match is_prefix {
-        true => (52, "prefix", "begin"),
-        false => (63, "name", "be"),
+    let (max_len, noun) = match is_prefix {
+        true => (52, "prefix"),
+        false => (63, "name"),
     };
     if name.is_empty() {
-        let message =
-            format!("is required: a text, the {what} of the namespace to create objects in");
+        let message = format!(
+            "is required: a string with the {noun} of the namespace in which objects are created"
+        );
         return Err(invalid(key, message));
     }
     let allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '-';
-    if name.len() > most
+    if name.len() > max_len
         || !name.chars().all(allowed)
         || name.starts_with('-')
         || name.ends_with('-')
     {
         let message = format!(
-            "{name:?} cannot {verb} a namespace's name: at most {most} lower-case letters, digits and -, \
-             a letter or digit at both ends"
+            "invalid namespace {noun} {name:?}: use at most {max_len} lower-case letters, digits or '-', \
+             starting and ending with a letter or digit"
         );
         return Err(invalid(key, message));
     }
@@ -346,7 +347,7 @@ fn duration_ns(key: &str, value: GoDuration) -> Result<u64, Failure> {
 
 fn positive_ns(key: &str, value: GoDuration) -> Result<u64, Failure> {
     match duration_ns(key, value)? {
-        0 => Err(invalid(key, "must be above 0")),
+        0 => Err(invalid(key, "must be greater than 0")),
         ns => Ok(ns),
     }
 }
@@ -366,7 +367,7 @@ fn pace(key: &str, per_sec: f64, burst: Option<i64>) -> Result<Option<Pace>, Fai
     #[expect(
         clippy::cast_possible_truncation,
         clippy::cast_sign_loss,
-        reason = "positive, and saturating is right"
+        reason = "the value is positive, and saturation is intended"
     )]
     let in_a_second = (per_sec.ceil() as u64).max(1);
     Ok(Some(Pace {

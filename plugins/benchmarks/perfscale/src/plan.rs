@@ -162,15 +162,18 @@ impl WorkloadPlan {
                         continue;
                     };
                     let message = if before != key {
-                        format!("makes {name:?} as {before} does: name them apart")
+                        format!(
+                            "creates an object named {name:?}, as {before} does; use different names"
+                        )
                     } else if first != iteration {
                         format!(
-                            "makes {name:?} in every iteration, and objects stay: name it with {{{{.iteration}}}}, or set iterationCleanup or namespacedIterations"
+                            "creates an object named {name:?} in every iteration without deleting it; add {{{{.iteration}}}} to the name, \
+                             or set iterationCleanup or namespacedIterations"
                         )
                     } else {
                         let next = manifest.replica;
                         format!(
-                            "makes {name:?} for replicas {replica} and {next} alike: name it with {{{{.replica}}}}"
+                            "replicas {replica} and {next} are both named {name:?}; add {{{{.replica}}}} to the name"
                         )
                     };
                     return Err(invalid(key, message));
@@ -195,7 +198,7 @@ impl ObjectPlan {
                 let key = format!("{}.templateFile", object.key);
                 let text = templates
                     .get(file)
-                    .ok_or_else(|| invalid(key, format!("there is no template {file}")))?;
+                    .ok_or_else(|| invalid(key, format!("template {file} not found")))?;
                 (file.clone(), text)
             }
         };
@@ -296,14 +299,14 @@ fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
         .iter()
         .map(|missing| {
             format!(
-                "{template}:{}:{}: {} has no value and is rendered as nothing: set it in {key}.inputVars",
+                "{template}:{}:{}: {} has no value and is rendered as an empty string; set it in {key}.inputVars",
                 missing.line, missing.column, missing.expression
             )
         })
         .collect();
     if let Some(twice) = workload::key_twice(&first.text) {
         warnings.push(format!(
-            "{template}, when rendered: {twice}; the last one counts"
+            "{template}, when rendered: {twice}; the last value is used"
         ));
     }
     let written = first.object.pointer("/metadata/namespace");
@@ -311,7 +314,7 @@ fn warnings_about(first: &Manifest, template: &str, key: &str) -> Vec<String> {
         && written != first.namespace
     {
         warnings.push(format!(
-            "{template}: the object is in namespace {written:?}, the workload creates {:?}: write {{{{.namespace}}}}",
+            "{template}: the object is in namespace {written:?}, but the workload creates namespace {:?}; use {{{{.namespace}}}}",
             first.namespace
         ));
     }

@@ -1,6 +1,6 @@
 //! Tests every workload option whose effect is visible in a plan.
 
-#![expect(clippy::unwrap_used, reason = "a test's own helpers may fail it")]
+#![expect(clippy::unwrap_used, reason = "test helpers may panic")]
 
 use std::collections::BTreeMap;
 
@@ -234,7 +234,7 @@ fn missing_variables_render_empty_and_are_warned_about() {
     assert_eq!(
         plan.warnings,
         [
-            "workloads[0].objects[0].objectTemplate:6:18: .nope has no value and is rendered as nothing: \
+            "workloads[0].objects[0].objectTemplate:6:18: .nope has no value and is rendered as an empty string; \
           set it in workloads[0].objects[0].inputVars"
         ]
     );
@@ -373,12 +373,12 @@ fn wrong_workloads_are_named_by_their_keys() {
         (
             mixed("type", json!("burst")),
             "type",
-            "cannot stand beside workloads",
+            "cannot be combined with workloads",
         ),
         (
             mixed("count", json!(1)),
             "count",
-            "cannot stand beside workloads",
+            "cannot be combined with workloads",
         ),
         (
             with(json!({"objects": []})),
@@ -403,7 +403,7 @@ fn wrong_workloads_are_named_by_their_keys() {
         (
             with(json!({"maxWaitTimeout": 0})),
             "workloads[0].maxWaitTimeout",
-            "must be above 0",
+            "must be greater than 0",
         ),
         (
             with(json!({"qps": -1})),
@@ -437,12 +437,12 @@ fn wrong_objects_are_named_by_their_keys() {
         (
             with_object(json!({"templateFile": "x.yaml"})),
             "workloads[0].objects[0].templateFile",
-            "there is no template x.yaml",
+            "template x.yaml not found",
         ),
         (
             with_object(json!({"objectTemplate": ""})),
             "workloads[0].objects[0].objectTemplate",
-            "cannot stand beside templateFile",
+            "cannot be combined with templateFile",
         ),
         (
             with_object(json!({"inputVars": {}})),
@@ -452,7 +452,7 @@ fn wrong_objects_are_named_by_their_keys() {
         (
             with_object(json!({"inputVars": {"namespace": "A_b"}})),
             "workloads[0].objects[0].inputVars.namespace",
-            "cannot begin",
+            "invalid namespace prefix",
         ),
         (
             with_object(json!({"inputVars": {"namespace": "a", "replica": 1}})),
@@ -477,7 +477,7 @@ fn wrong_objects_are_named_by_their_keys() {
         (
             replicated,
             "workloads[0].objects[0]",
-            "for replicas 1 and 2 alike",
+            "replicas 1 and 2 are both named",
         ),
         (
             json!({"workloads": [{"objects": [one, one]}]}),
@@ -547,7 +547,7 @@ fn wrong_single_workloads_are_named_by_their_keys() {
         (
             single(json!({"globalConfig": {}})),
             "globalConfig",
-            "cannot stand beside count",
+            "cannot be combined with the single-workload key count",
         ),
         (single(json!({"object": null})), "object", "is required"),
         (
@@ -604,7 +604,7 @@ fn objects_that_do_not_meet_may_share_names() {
 fn the_schema_describes_limits_and_takes_both_durations() {
     let schema = kperf_sdk::config::schema::<Config>(None);
     let limit = schema.to_string();
-    assert!(limit.contains("0 = no limit"), "{limit}");
+    assert!(limit.contains("0 = unlimited"), "{limit}");
     assert_eq!(schema["additionalProperties"], json!(false));
     let text = schema["properties"]["timeout"].to_string();
     assert!(

@@ -111,22 +111,22 @@ struct Subject {
 }
 
 const REQUESTS: Subject = Subject {
-    what: "requests a second",
+    what: "req/s",
     step: "/s",
     metrics: ["highest_rate", "lowest_rate_missed"],
     unit: "requests-per-second",
     end: END,
 };
 const PODS: Subject = Subject {
-    what: "pods a second",
+    what: "pods/s",
     unit: "objects-per-second",
     ..REQUESTS
 };
 
 /// Explanations for a search that ends although all thresholds pass.
-const END: &str = "where the search was to end: go on with a higher --to";
+const END: &str = "the upper bound of the search; raise --to";
 const NO_ROOM: &str =
-    "and the cluster has no room for a step with more pods: add nodes, or take shorter steps";
+    "and the cluster has no capacity for a step with more pods; add nodes, or use shorter steps";
 
 struct Search;
 
@@ -191,7 +191,7 @@ impl Benchmark for Search {
             }
             _ => Err(Failure::invalid_config(
                 "profile",
-                "give either `profile` or `pod`: what is to be sent, or created, faster and faster",
+                "set either `profile` (to search for request throughput) or `pod` (to search for pod creation throughput)",
             )),
         }
     }
@@ -262,9 +262,9 @@ impl Early {
     }
 }
 
-const TIME_IS_UP: Early = Early::Enough("the time is up");
+const TIME_IS_UP: Early = Early::Enough("the time limit was reached");
 const RESTLESS: Early = Early::Enough(
-    "the same rate holds one time and not the next, so end other work on the server's machine",
+    "results are unstable: the same rate both passes and fails; stop other workloads on the server's machine",
 );
 
 /// Keeps the search within the user's time limit.
@@ -358,7 +358,7 @@ fn search(
         }
         // This description is shown as the result if the user interrupts the search.
         if let Some(rate) = rates.highest_held() {
-            run::describe(&format!("search: {rate} {what} held"));
+            run::describe(&format!("search: passed at {rate} {what}"));
         }
     }
     if rates.is_restless() {
@@ -401,7 +401,7 @@ fn verdict(
     let why_missed = |step: &Step| step.missed.join(", ");
     let ended = early
         .as_ref()
-        .map(|early| format!(". Then the search ended: {}", early.why()))
+        .map(|early| format!(". The search stopped early: {}", early.why()))
         .unwrap_or_default();
     let Some((held, of_held)) = highest else {
         return Verdict::failed(match lowest_missed {
@@ -411,24 +411,24 @@ fn verdict(
                     _ => String::new(),
                 };
                 format!(
-                    "no answer: the limits do not even hold at {rate} {what}: {}{streams}{ended}",
+                    "inconclusive: even the lowest step, {rate} {what}, failed: {}{streams}{ended}",
                     why_missed(&step)
                 )
             }
-            None => "no answer: there was no time for a step".to_owned(),
+            None => "inconclusive: the time limit was too short for a step".to_owned(),
         });
     };
     let Some((rate, step)) = lowest_missed else {
         return Verdict::failed(match early {
             Some(_) => {
-                format!("no full answer: all limits held up to {held} {what}{ended}")
+                format!("inconclusive: all thresholds passed up to {held} {what}{ended}")
             }
-            None => format!("no answer: all limits held up to {held} {what}, {end}"),
+            None => format!("inconclusive: all thresholds passed up to {held} {what}, {end}"),
         });
     };
     if !is_enough {
         return Verdict::failed(format!(
-            "no full answer: all limits held up to {held} {what}, at {rate} {}{ended}",
+            "inconclusive: all thresholds passed up to {held} {what}; at {rate}, {}{ended}",
             why_missed(&step)
         ));
     }
@@ -437,15 +437,17 @@ fn verdict(
     if matches!(cause, causes::Cause::Client(_) | causes::Cause::Streams(_)) {
         // Pods are always created from this machine, so more runners would not help.
         let in_words = match what {
-            "pods a second" => "this machine cannot create more: search from another one",
+            "pods/s" => {
+                "the load generator cannot create pods any faster: run the search from another machine"
+            }
             _ => &in_words,
         };
         return Verdict::failed(format!(
-            "no answer: the server takes {held} {what} and perhaps more, but {in_words}"
+            "inconclusive: the server sustains at least {held} {what}, but {in_words}"
         ));
     }
     Verdict::passed(format!(
-        "{held} to {rate} {what}: at {rate} {}. What gave in first: {in_words}{ended}",
+        "capacity is between {held} and {rate} {what}: at {rate}, {}. Bottleneck: {in_words}{ended}",
         why_missed(&step)
     ))
 }

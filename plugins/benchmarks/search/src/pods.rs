@@ -51,7 +51,7 @@ impl Pods {
     pub(crate) fn new(context: &RunContext, pod: &Value, config: &Config) -> Result<Self, Failure> {
         let text = |key: &str| pod.get(key).and_then(Value::as_str);
         if text("kind") != Some("Pod") || text("apiVersion") != Some("v1") {
-            let message = "has to be the manifest of a Pod, with `apiVersion: v1` and `kind: Pod`";
+            let message = "must be a Pod manifest, with `apiVersion: v1` and `kind: Pod`";
             return Err(Failure::invalid_config("pod", message));
         }
         Ok(Self {
@@ -71,7 +71,7 @@ impl Pods {
     /// Describes the search for a dry run.
     pub(crate) fn plan(&self) -> String {
         format!(
-            "pods in the namespace {}, for at least {} s at each rate, until one of these does not hold: {}",
+            "creates pods in namespace {} for at least {} s at each rate, until one of these thresholds fails: {}",
             self.namespace,
             self.seconds,
             self.limits.join(", ")
@@ -94,7 +94,10 @@ impl Pods {
             Err(failure) => return Err(failure),
         };
         if self.room < LEAST_PODS {
-            let message = format!("there is room for {:.0} more pods only", self.room);
+            let message = format!(
+                "not enough free pod capacity in the cluster for a search (usable: {:.0}); add nodes",
+                self.room
+            );
             return Err(Failure::new("no-room", message));
         }
         Ok(self.room / self.seconds)
@@ -139,7 +142,7 @@ impl Pods {
         if created.failed > 0 {
             let first = created.messages.first().map_or("", String::as_str);
             problems.push(format!(
-                "{} of {pods} pods were not created: {first}",
+                "{} of {pods} pods could not be created: {first}",
                 created.failed
             ));
         }
@@ -158,13 +161,13 @@ impl Pods {
         let planned = pods as f64 / rate * (1.0 + LONGER_SHARE);
         if created.late == 0 && seconds > planned + usual * LAST_TIMES + LAST_SECONDS {
             problems.push(format!(
-                "only {:.1} pods a second were created",
+                "pod creation throughput was only {:.1} pods/s",
                 pods as f64 / seconds
             ));
         }
         if !has_started {
             problems.push(format!(
-                "{} of {pods} pods did not start within {} s: is there room for them?",
+                "{} of {pods} pods did not start within {} s; check that the cluster has capacity for them",
                 created.succeeded.saturating_sub(ready(&tracker)),
                 LONGEST_WAIT_MS / 1000
             ));
@@ -186,7 +189,7 @@ impl Pods {
         };
         if problems.is_empty() && backlog.piles_up() {
             problems.push(format!(
-                "pods pile up, {:.2} s of them after {seconds:.0} s",
+                "the backlog of starting pods is growing ({:.2} s behind after {seconds:.0} s)",
                 backlog.seconds()
             ));
         }

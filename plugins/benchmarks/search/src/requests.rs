@@ -66,7 +66,7 @@ impl Load {
         let spec = match specs.map(Vec::as_slice) {
             Some([spec]) => spec,
             _ => {
-                let message = "a search needs a profile with `specs` and exactly one of them";
+                let message = "a search requires a profile with exactly one entry in `specs`";
                 return Err(Failure::invalid_config("profile", message));
             }
         };
@@ -117,7 +117,7 @@ impl Load {
     /// Describes the search for a dry run.
     pub(crate) fn plan(&self) -> String {
         format!(
-            "steps of at least {} s and {:.0} requests each, until one of these does not hold: {}",
+            "runs steps of at least {} s and {:.0} requests each, until one of these thresholds fails: {}",
             self.seconds(f64::INFINITY),
             self.least_requests,
             self.limits.join(", ")
@@ -157,7 +157,7 @@ impl Load {
         let mut missed = judged.missed;
         if missed.is_empty() && backlog.piles_up() {
             missed.push(format!(
-                "requests pile up, {:.2} s of them after {seconds} s",
+                "the request backlog is growing ({:.2} s behind after {seconds} s)",
                 backlog.seconds()
             ));
         }

@@ -74,7 +74,7 @@ impl<'c> Sizes<'c> {
         let load = config.profile.as_ref();
         let load = load.map(|profile| Load::new(profile, config)).transpose()?;
         if load.as_ref().is_some_and(|load| load.own_rate() <= 0.0) {
-            let message = "needs a `rate`, which stays the same while something else grows";
+            let message = "must have a `rate`, which stays constant in a search with `grow`";
             return Err(Failure::invalid_config("profile", message));
         }
         Ok(Self {
@@ -109,9 +109,9 @@ impl<'c> Sizes<'c> {
     pub(crate) fn plan(&self) -> String {
         let until = match self.limits() {
             [] => "they cannot be created or do not reach their condition".to_owned(),
-            limits => format!("one of these does not hold: {}", limits.join(", ")),
+            limits => format!("one of these thresholds fails: {}", limits.join(", ")),
         };
-        format!("more and more {}, until {until}", self.what())
+        format!("increases the number of {} until {until}", self.what())
     }
 
     pub(crate) fn limits(&self) -> &[String] {
@@ -268,7 +268,9 @@ impl<'c> Sizes<'c> {
         if outcome.failed > 0 {
             let first = outcome.messages.first().map_or("", String::as_str);
             let failed = outcome.failed;
-            missed.push(format!("{failed} objects were not created: {first}"));
+            missed.push(format!(
+                "{failed} of the new objects could not be created: {first}"
+            ));
         } else {
             let limits = self.limits.iter();
             let limits = limits.filter(|limit| limit.trim_start().starts_with("reached"));
@@ -280,10 +282,10 @@ impl<'c> Sizes<'c> {
                 Err(failure) if failure.code == "timeout" => {
                     let reached = tracker.counts().milestones;
                     let reached = reached.first().map_or(0, |milestone| milestone.reached);
-                    let condition = condition.unwrap_or("their watchers");
+                    let condition = condition.unwrap_or("visibility in a watch");
                     let seconds = wait_ms / 1000;
                     missed.push(format!(
-                        "only {reached} reached {condition} within {seconds} s"
+                        "only {reached} of the objects reached {condition} within {seconds} s"
                     ));
                 }
                 waited => waited?,

@@ -48,7 +48,7 @@ impl Exporter for Csv {
 
     fn begin(context: BeginContext, Config { table }: Config) -> Result<Self, Failure> {
         if context.sink_kind == "http" {
-            let message = "csv writes a file, a directory or standard output, not a URL";
+            let message = "the csv exporter cannot write to a URL: expected a file, a directory or standard output";
             return Err(Failure::new("wrong-kind", message).hint("next", "use `--output csv=PATH`"));
         }
         Ok(Self { context, table })

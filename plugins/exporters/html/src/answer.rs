@@ -74,9 +74,14 @@ fn requests(report: &Report) -> String {
     let sent = number(report.overall.sent as f64);
     match (within(0.5), within(0.99)) {
         (Some(half), Some(most)) => {
-            format!("{sent} requests: half of them within {half}, 99 % within {most}")
+            let noun = if report.overall.sent == 1 {
+                "request"
+            } else {
+                "requests"
+            };
+            format!("{sent} {noun}: p50 {half}, p99 {most}")
         }
-        _ => "The run is over".to_owned(),
+        _ => "Run finished".to_owned(),
     }
 }
 
@@ -88,16 +93,13 @@ pub(crate) fn limits(report: &Report) -> Vec<News> {
         let measured = one
             .measured
             .map(|value| beside(value, one.limit, &one.unit));
-        let measured = measured.unwrap_or_else(|| "never measured".to_owned());
+        let measured = measured.unwrap_or_else(|| "no samples".to_owned());
         let mark = if one.passed { Mark::Good } else { Mark::Bad };
         let reason = match &*one.reason {
             "" => String::new(),
             reason => format!(", but {reason}"),
         };
-        news(
-            mark,
-            format!("{}: it was {measured}{reason}", one.expression),
-        )
+        news(mark, format!("{}: {measured}{reason}", one.expression))
     });
     shown.collect()
 }
@@ -112,7 +114,7 @@ pub(crate) fn notable(report: &Report) -> Vec<News> {
         let share = *count as f64 / sent;
         if share >= MANY_FAILED {
             let text = format!(
-                "{} of the requests failed with {}",
+                "{} of requests failed with {}",
                 percent(share),
                 in_words(class)
             );
@@ -127,7 +129,7 @@ pub(crate) fn notable(report: &Report) -> Vec<News> {
         && most as f64 > half as f64 * LONG_TAIL
     {
         let text = format!(
-            "One request in a hundred took {} or more, half of them {} or less",
+            "High tail latency: p99 {}, p50 {}",
             time(most as f64 / 1e9),
             time(half as f64 / 1e9)
         );
@@ -156,9 +158,9 @@ pub(crate) fn notable(report: &Report) -> Vec<News> {
 /// Describes an error class, adding the meaning of well-known HTTP status codes.
 fn in_words(class: &str) -> String {
     let meaning = match class {
-        "http/429" => "Too Many Requests: the server protects itself",
-        "http/403" => "Forbidden: the user lacks a right",
-        "http/401" => "Unauthorized: the credentials were not accepted",
+        "http/429" => "Too Many Requests: throttled by the server",
+        "http/403" => "Forbidden: the user lacks a permission",
+        "http/401" => "Unauthorized: the credentials were rejected",
         "http/404" => "Not Found",
         "http/503" => "Service Unavailable",
         "http/504" => "Gateway Timeout",
@@ -175,10 +177,10 @@ fn paused(report: &Report) -> Option<News> {
     let longest = longest.first()?;
     let more = match pauses.len() {
         1 => String::new(),
-        several => format!(", the longest of {several} pauses"),
+        several => format!(" (the longest of {several} stalls)"),
     };
     let text = format!(
-        "The server answered next to nothing from second {:.0} to {:.0}{more}",
+        "The server stalled from {:.0} s to {:.0} s{more}",
         longest.begin, longest.end
     );
     Some(news(Mark::Bad, text))
@@ -192,8 +194,13 @@ fn rejected(report: &Report) -> Option<News> {
         .max_by(|one, other| one.value.total_cmp(&other.value))?;
     let level = most.labels.get("priority_level")?;
     let text = format!(
-        "Priority and fairness rejected {} requests at the level {level}: its share of the server was used up",
-        number(most.value)
+        "API Priority and Fairness rejected {} {} at priority level {level}: its seats were exhausted",
+        number(most.value),
+        if most.value == 1.0 {
+            "request"
+        } else {
+            "requests"
+        }
     );
     Some(news(Mark::Bad, text))
 }
@@ -211,7 +218,7 @@ fn busy_servers(report: &Report) -> Vec<News> {
         let cores = of("server_cores", instance)?;
         (one.value >= cores * BUSY_SERVER).then(|| {
             let text = format!(
-                "The API server {instance} was busy: {} of its {} cores",
+                "High CPU usage on API server {instance}: {} of {} CPU cores used",
                 number(one.value),
                 number(cores)
             );

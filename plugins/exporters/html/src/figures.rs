@@ -19,7 +19,7 @@ const LEAST_STEPS: usize = 4;
 /// Minimum scrape interval that gives a meaningful rate.
 const LEAST_SECONDS: f64 = 0.5;
 const PERCENTILES: [f64; 7] = [0.5, 0.75, 0.9, 0.95, 0.99, 0.999, 1.0];
-const PERCENTILE_WORDS: &[&str] = &["50 %", "75 %", "90 %", "95 %", "99 %", "99.9 %", "100 %"];
+const PERCENTILE_WORDS: &[&str] = &["p50", "p75", "p90", "p95", "p99", "p99.9", "max"];
 
 /// Builds all figures that have data to show.
 pub(crate) fn of(reports: &[Report]) -> Vec<Figure> {
@@ -153,7 +153,7 @@ fn quantile(interval: &Interval, name: &str, q: f64) -> Option<f64> {
 fn over_runs(reports: &[Report], title: &'static str, y: Unit, lines: Vec<Line>) -> Figure {
     Figure {
         title,
-        x_title: "seconds since the start",
+        x_title: "elapsed time (s)",
         x: Unit::Seconds,
         y,
         lines,
@@ -165,13 +165,13 @@ fn over_runs(reports: &[Report], title: &'static str, y: Unit, lines: Vec<Line>)
 fn response_times(reports: &[Report]) -> Figure {
     let lines = match reports {
         [report] => match most_frequent(report)[..] {
-            [only] => coloured([("half", 0.5), ("99 %", 0.99)].map(|(share, q)| {
+            [only] => coloured([("p50", 0.5), ("p99", 0.99)].map(|(share, q)| {
                 let points = over_time(report, |one| quantile(one, only, q));
-                (format!("{share} of the requests within"), points)
+                (share.to_owned(), points)
             })),
             ref several => coloured(several.iter().zip(short(several)).map(|(name, short)| {
                 let points = over_time(report, |one| quantile(one, name, 0.99));
-                (format!("99 % of {short} within"), points)
+                (format!("{short} p99"), points)
             })),
         },
         runs => runs
@@ -183,9 +183,9 @@ fn response_times(reports: &[Report]) -> Figure {
             .collect(),
     };
     let title = if reports.len() > 1 {
-        "99 % of the requests within"
+        "p99 latency"
     } else {
-        "Response time"
+        "Latency"
     };
     over_runs(reports, title, Unit::Seconds, lines)
 }
@@ -215,7 +215,7 @@ fn rates(reports: &[Report]) -> Figure {
         }
         runs => runs.iter().map(|run| of_run(run, succeeded(run))).collect(),
     };
-    over_runs(reports, "Requests a second", Unit::Number, lines)
+    over_runs(reports, "Throughput (req/s)", Unit::Number, lines)
 }
 
 /// Plots the CPU cores used by each API server, if its metrics were scraped during the run.
@@ -245,7 +245,7 @@ fn servers(reports: &[Report]) -> Figure {
             lines.collect()
         }
     };
-    let title = "Processor cores that the API server used";
+    let title = "API server CPU usage (cores)";
     over_runs(reports, title, Unit::Number, lines)
 }
 
@@ -276,17 +276,17 @@ fn curve(reports: &[Report]) -> Figure {
         if reports.len() > 1 {
             lines.push(of_run(report, within(0.99)));
         } else {
-            let both = [("half of the requests within", 0.5), ("99 % within", 0.99)];
+            let both = [("p50", 0.5), ("p99", 0.99)];
             lines = coloured(both.map(|(name, q)| (name.to_owned(), within(q))));
         }
     }
     Figure {
         title: if reports.len() > 1 {
-            "99 % of the requests within, over the rate"
+            "p99 latency by request rate"
         } else {
-            "Response time over the rate"
+            "Latency by request rate"
         },
-        x_title: "requests a second",
+        x_title: "request rate (req/s)",
         x: Unit::Number,
         y: Unit::Seconds,
         lines,
@@ -317,8 +317,14 @@ fn percentiles(reports: &[Report]) -> Figure {
         }
         [report] => coloured(
             [
-                ("since the request was due", &report.overall.response_time),
-                ("since it was sent", &report.overall.service_time),
+                (
+                    "response time (from scheduled send)",
+                    &report.overall.response_time,
+                ),
+                (
+                    "service time (from actual send)",
+                    &report.overall.service_time,
+                ),
             ]
             .map(|(name, times)| (name.to_owned(), points(times))),
         ),
@@ -329,8 +335,8 @@ fn percentiles(reports: &[Report]) -> Figure {
         }
     };
     Figure {
-        title: "Times from the fastest to the slowest",
-        x_title: "so many took no longer",
+        title: "Latency distribution",
+        x_title: "percentile",
         x: Unit::Words(PERCENTILE_WORDS),
         y: Unit::Seconds,
         lines,

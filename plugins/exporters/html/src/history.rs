@@ -38,7 +38,7 @@ pub(crate) fn figure(report: &Report) -> Figure {
         }
     }
     Figure {
-        title: "Times in each run",
+        title: "Latency by run",
         x_title: "run",
         x: Unit::Number,
         y: Unit::Seconds,

@@ -42,7 +42,7 @@ impl Exporter for Html {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if context.sink_kind == "http" {
-            let message = "html writes a file, a directory or standard output, not a URL";
+            let message = "the html exporter cannot write to a URL: expected a file, a directory or standard output";
             return Err(
                 Failure::new("wrong-kind", message).hint("next", "use `--output html=report.html`")
             );

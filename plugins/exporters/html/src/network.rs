@@ -98,7 +98,10 @@ impl<'a> Network<'a> {
             .pairs
             .first()
             .map_or("", |pair| label(pair, "benchmark"));
-        format!("{benchmark} between {} workers", self.workers().len())
+        format!(
+            "{benchmark} between {}",
+            kperf_text::count(self.workers().len(), "worker")
+        )
     }
 
     /// Returns the slowest and the fastest of the measured pairs.
@@ -111,7 +114,7 @@ impl<'a> Network<'a> {
         let failed = self.pairs.iter().filter(|pair| pair.mean.is_none()).count();
         let all = self.pairs.len();
         let (mark, text) = match self.slowest_and_fastest() {
-            None => (Mark::Bad, "No pair could be measured".to_owned()),
+            None => (Mark::Bad, "No worker pair could be measured".to_owned()),
             _ if failed > 0 => (
                 Mark::Bad,
                 format!("{failed} of {all} pairs could not be measured"),
@@ -139,23 +142,23 @@ impl<'a> Network<'a> {
             let apart = slowest.mean.unwrap_or(0.0) - fastest.mean.unwrap_or(0.0);
             let both = slowest.half.unwrap_or(0.0) + fastest.half.unwrap_or(0.0);
             let chance = if apart.abs() < both {
-                ", which may be chance: their intervals meet"
+                " (not significant: the confidence intervals overlap)"
             } else {
                 ""
             };
             let (name, shown) = (self.name(fastest), self.shown(fastest));
-            text = format!("The fastest is {name} with {shown}{chance}. ");
+            text = format!("The fastest pair is {name}: {shown}{chance}. ");
         }
         let samples = self.pairs.iter().map(|pair| pair.samples);
         let most = samples.fold(0.0, f64::max);
         let what = words(self.main);
         text.push_str(&if most > 1.0 {
             format!(
-                "Each number is the mean {what} of {most} samples, and ± its 95 % interval."
+                "Each value is the mean {what} of {most} samples, ± its 95 % confidence interval."
             )
         } else {
             format!(
-                "Each number is one sample of the {what}: more (--samples 5) would say how much it varies."
+                "Each value is a single {what} sample. Use --samples 5 to estimate the variance."
             )
         });
         text
@@ -164,7 +167,7 @@ impl<'a> Network<'a> {
     /// Names a pair by its client and server, adding the path and variant if they differ between pairs.
     fn name(&self, pair: &Pair<'_>) -> String {
         let mut name = format!("{} → {}", label(pair, CLIENT), label(pair, SERVER));
-        for (key, word) in [(PATH, " by "), (VARIANT, ", ")] {
+        for (key, word) in [(PATH, " via "), (VARIANT, ", ")] {
             let text = label(pair, key);
             if self.pairs.iter().any(|other| label(other, key) != text) {
                 name.push_str(&format!("{word}{text}"));
@@ -219,11 +222,11 @@ impl<'a> Network<'a> {
         let way = way.collect::<Vec<_>>().join(", ");
         html! {
             section {
-                h2 { (capital(&words(self.main))) @if !way.is_empty() { " by " (way) } }
+                h2 { (capital(&words(self.main))) @if !way.is_empty() { " via " (way) } }
                 div.scroll {
                     table.matrix {
                         thead { tr {
-                            th { "from \\ to" }
+                            th { "client \\ server" }
                             @for server in &servers { th { (server) } }
                         } }
                         tbody {
@@ -256,7 +259,7 @@ impl<'a> Network<'a> {
                 .into_iter()
                 .filter(|text| !text.is_empty())
                 .collect::<Vec<_>>()
-                .join(", by ")
+                .join(", via ")
         };
         let mut places: Vec<(String, Vec<f64>)> = Vec::new();
         for pair in &self.pairs {
@@ -285,8 +288,14 @@ impl<'a> Network<'a> {
                 (place, cells)
             })
             .collect();
-        let head = ["where and by what", "pairs", "slowest", "median", "fastest"];
-        table("By placement and path", &head, &rows)
+        let head = [
+            "placement and path",
+            "pairs",
+            "slowest",
+            "median",
+            "fastest",
+        ];
+        table("Results by placement and path", &head, &rows)
     }
 
     fn cell(&self, value: Option<f64>) -> Cell {
@@ -352,7 +361,7 @@ impl<'a> Network<'a> {
         let columns: Vec<String> = columns.into_iter().map(title).collect();
         let head = ["pair", &*main, "samples"].into_iter();
         let head: Vec<&str> = head.chain(columns.iter().map(String::as_str)).collect();
-        table("All pairs, the slowest first", &head, &rows)
+        table("All pairs, slowest first", &head, &rows)
     }
 }
 

@@ -19,19 +19,14 @@ const STYLE: &str = include_str!("style.css");
 const SCRIPT: &str = include_str!("script.js");
 
 /// Percentile columns of every latency table.
-const QUANTILES: [(&str, f64); 4] = [
-    ("50 %", 0.5),
-    ("90 %", 0.9),
-    ("99 %", 0.99),
-    ("slowest", 1.0),
-];
+const QUANTILES: [(&str, f64); 4] = [("p50", 0.5), ("p90", 0.9), ("p99", 0.99), ("max", 1.0)];
 /// Metrics of a comparison and their column headers.
 const CHANGES: [(&str, &str); 5] = [
     ("before", "before"),
     ("after", "after"),
     ("change", "change"),
-    ("change_low", "at least"),
-    ("change_high", "at most"),
+    ("change_low", "CI lower bound"),
+    ("change_high", "CI upper bound"),
 ];
 /// Maximum number of benchmark metrics shown.
 const MOST_METRICS: usize = 40;
@@ -97,7 +92,7 @@ fn title_of(
     let is_simulated = report.is_simulated() || runs.iter().any(Report::is_simulated);
     let names: Vec<&str> = report.plugins.iter().map(|plugin| &*plugin.name).collect();
     let title = match (title, &*report.description, network) {
-        ("", _, _) if !runs.is_empty() => format!("{} runs, before and after a change", runs.len()),
+        ("", _, _) if !runs.is_empty() => format!("Comparison of {} runs", runs.len()),
         ("", "", Some(network)) => network.title(),
         ("", "", None) if is_simulated => names.join(", "),
         ("", "", None) => format!("{} against an API server", names.join(", ")),
@@ -116,8 +111,8 @@ fn origin(report: &Report) -> Markup {
     let day = report.start.get(..10).unwrap_or_default();
     let hour = report.start.get(11..16).unwrap_or_default();
     html! {
-        p.origin { (report.server) " · " (day) " " (hour) " UTC · " (time(report.length_ns as f64 / 1e9)) }
-    }
+    p."origin" { (report.server) " · " (day) " " (hour) " UTC · " (time(report.length_ns as f64 / 1e9)) }
+        }
 }
 
 fn sentence(news: &News) -> Markup {
@@ -144,41 +139,41 @@ fn answer(report: &Report, is_run: bool, network: Option<&Network<'_>>) -> Marku
     };
     let notable = answer::notable(report);
     html! {
-        section.answer.(headline.mark.class()) {
-            h2 { (headline.text) }
-            @if !limits.is_empty() { ul { @for limit in &limits { (sentence(limit)) } } }
-            @if !notable.is_empty() {
-                h3 { "What stands out" }
-                ul { @for one in &notable { (sentence(one)) } }
-            }
-            @if let Some(of_pairs) = &of_pairs { p { (of_pairs.text) } }
-            @if let Some(network) = network {
-                p.trust { (network.trust()) }
-            } @else if is_run {
-                p.trust {
-                    (trust(report))
-                    @if report.overall.failed > 0 { " Response times are those of requests that succeeded." }
+            section.answer.(headline.mark.class()) {
+                h2 { (headline.text) }
+                @if !limits.is_empty() { ul { @for limit in &limits { (sentence(limit)) } } }
+                @if !notable.is_empty() {
+                    h3 { "Warnings" }
+                    ul { @for one in &notable { (sentence(one)) } }
+                }
+                @if let Some(of_pairs) = &of_pairs { p { (of_pairs.text) } }
+                @if let Some(network) = network {
+    p."trust" { (network.trust()) }
+                } @else if is_run {
+    p."trust" {
+                        (trust(report))
+                        @if report.overall.failed > 0 { " Latency covers successful requests only." }
+                    }
                 }
             }
         }
-    }
 }
 
 fn trust(report: &Report) -> &'static str {
     match report.load_generator_status() {
         Some(LoadGeneratorStatus::Ok) if report.is_simulated() => {
-            "The load generator was fast enough: these numbers are about the simulator, and say nothing about a real server."
+            "Load generator: ok. The results are from the simulator and are not representative of a real cluster."
         }
         Some(LoadGeneratorStatus::Ok) => {
-            "The load generator was fast enough: these numbers are about the server."
+            "Load generator: ok. The results reflect the performance of the server."
         }
         Some(LoadGeneratorStatus::Degraded) => {
-            "Read the numbers with care: the load generator itself was slow at times."
+            "Load generator: degraded. It fell behind at times, so interpret the results with caution."
         }
         _ if report.is_server_behind() => {
-            "Requests that were never sent, since all clients waited for the server, have no response time: in truth it is longer."
+            "Latency is underestimated: some requests were never sent because all clients were waiting for the server."
         }
-        _ => "The load generator was the limit: these numbers are not about the server.",
+        _ => "Load generator: saturated. The results do not reflect the performance of the server.",
     }
 }
 
@@ -253,7 +248,7 @@ fn series(report: &Report) -> Markup {
         .map(|one| (one.name.clone(), of_requests(one)))
         .collect();
     table(
-        "Response times by kind of request",
+        "Latency by request type",
         &with_times(&["request", "sent", "failed"]),
         &rows,
     )
@@ -283,7 +278,7 @@ fn phases(report: &Report) -> Markup {
         .collect();
     table(
         "Phases",
-        &with_times(&["phase", "a second", "sent", "failed"]),
+        &with_times(&["phase", "req/s", "sent", "failed"]),
         &rows,
     )
 }
@@ -328,8 +323,8 @@ fn distributions(report: &Report) -> Markup {
         })
         .collect();
     table(
-        "What was timed",
-        &with_times(&["time", "measured", "not measured"]),
+        "Latency distributions",
+        &with_times(&["metric", "samples", "missing"]),
         &rows,
     )
 }
@@ -350,7 +345,7 @@ fn metrics(report: &Report) -> Markup {
             (with_labels(&name, &one.labels), vec![cell])
         })
         .collect();
-    table("Numbers of the run", &["number", "value"], &rows)
+    table("Metrics", &["metric", "value"], &rows)
 }
 
 /// Renders the comparison result for each metric.
@@ -382,10 +377,10 @@ fn changes(comparison: &Report) -> Markup {
         })
         .collect();
     let columns = CHANGES.iter().map(|(_, column)| *column);
-    let head: Vec<&str> = ["number"]
+    let head: Vec<&str> = ["metric"]
         .into_iter()
         .chain(columns)
-        .chain(["verdict"])
+        .chain(["result"])
         .collect();
     table("Changes", &head, &rows)
 }
@@ -449,12 +444,12 @@ fn servers(report: &Report) -> Markup {
     ]);
     let ended = rows(&[("server_terminated_watchers", "")]);
     html! {
-        (table("API servers", &["server", "answered", "cores", "used", "memory"], &instances))
-        (table("Rejected by priority and fairness", &["flow, level, reason", "requests"], &rows(&[("server_rejected", "")])))
-        (table("Priority levels", &["level", "seats in use", "seats", "waiting requests"], &levels))
-        (table("Webhooks", &["type, webhook", "time in all", "calls", "99 % within"], &webhooks))
-        (table("Watches ended by the server, as their clients were too slow", &["resource", "watches"], &ended))
-        (table("Storage", &["", "etcd's files"], &rows(&[("server_storage_size", "")])))
+        (table("API servers", &["instance", "requests served", "CPU cores", "cores used", "memory"], &instances))
+        (table("Rejected by API Priority and Fairness", &["flow schema, priority level, reason", "requests"], &rows(&[("server_rejected", "")])))
+        (table("Priority levels", &["priority level", "seats in use", "seats", "queued requests"], &levels))
+        (table("Webhooks", &["type, webhook", "total time", "calls", "p99"], &webhooks))
+        (table("Watches terminated by the server (slow clients)", &["resource", "watches"], &ended))
+        (table("Storage", &["", "etcd database size"], &rows(&[("server_storage_size", "")])))
     }
 }
 
@@ -485,7 +480,7 @@ fn again(reports: &[Report]) -> Markup {
     html! {
         @for report in first_of_each_side(reports) {
             details {
-                summary { "To do it again: settings, plugins, machine (run " (figures::name(report)) ")" }
+                summary { "Reproduction details: settings, plugins and environment (run " (figures::name(report)) ")" }
                 dl {
                     @for plugin in &report.plugins {
                         dt { (plugin.world) } dd { (plugin.name) " " (plugin.version) ", SHA-256 " code { (plugin.sha256) } }
@@ -495,7 +490,7 @@ fn again(reports: &[Report]) -> Markup {
                     }
                     @for (name, text) in report.labels.iter().chain(&report.environment) { dt { (name) } dd { (text) } }
                     dt { "kperf-host" } dd { (report.host_version) }
-                    dt { "failed" } dd { (percent(report.overall.failed as f64 / report.overall.sent.max(1) as f64)) }
+                    dt { "error rate" } dd { (percent(report.overall.failed as f64 / report.overall.sent.max(1) as f64)) }
                 }
             }
         }

@@ -25,24 +25,24 @@ impl Cell {
 /// Renders a table. The first column is text and the others are numeric.
 pub(crate) fn table(title: &str, head: &[&str], rows: &[(String, Vec<Cell>)]) -> Markup {
     html! {
-        @if !rows.is_empty() {
-            section {
-                h2 { (title) }
-                div.scroll {
-                    table {
-                        thead { tr { @for name in head { th { button { (name) } } } } }
-                        tbody {
-                            @for (name, cells) in rows.iter().take(MOST_ROWS) {
-                                tr {
-                                    td { (name) }
-                                    @for cell in cells { td data-value=(cell.value) { (cell.text) } }
+            @if !rows.is_empty() {
+                section {
+                    h2 { (title) }
+                    div.scroll {
+                        table {
+                            thead { tr { @for name in head { th { button { (name) } } } } }
+                            tbody {
+                                @for (name, cells) in rows.iter().take(MOST_ROWS) {
+                                    tr {
+                                        td { (name) }
+                                        @for cell in cells { td data-value=(cell.value) { (cell.text) } }
+                                    }
                                 }
                             }
                         }
                     }
+    @if rows.len() > MOST_ROWS { p { (kperf_text::count(rows.len() - MOST_ROWS, "more row")) " in the JSON report." } }
                 }
-                @if rows.len() > MOST_ROWS { p { (rows.len() - MOST_ROWS) " more are in the report." } }
             }
         }
-    }
 }

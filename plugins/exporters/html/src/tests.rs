@@ -43,7 +43,7 @@ fn stalled() -> Report {
         ended: "completed".to_owned(),
         answer: report::Answer {
             outcome: "missed".to_owned(),
-            message: "the limit was missed".to_owned(),
+            message: "a threshold failed".to_owned(),
         },
         verdict: "certified".to_owned(),
         start: "2026-01-02T03:04:05Z".to_owned(),
@@ -86,9 +86,9 @@ fn the_answer_comes_first_and_says_what_happened() {
     report.overall.errors = report::counts([("http/429", 120)]);
     let page = page(report, Vec::new());
     let at = |text: &str| page.find(text).unwrap_or_else(|| panic!("{text}: {page}"));
-    assert!(at("The limit was missed") < at("response p99 &lt; 1s: it was 2.50\u{a0}s"));
-    assert!(at("Too Many Requests") < at("answered next to nothing from second 4 to 6"));
-    assert!(at("next to nothing") < at("<svg"));
+    assert!(at("A threshold failed") < at("response p99 &lt; 1s: 2.50\u{a0}s"));
+    assert!(at("Too Many Requests") < at("stalled from 4 s to 6 s"));
+    assert!(at("The server stalled") < at("<svg"));
 }
 
 #[test]
@@ -118,14 +118,14 @@ fn compared_runs_are_drawn_over_each_other() {
     let comparison = Report {
         answer: report::Answer {
             outcome: "missed".to_owned(),
-            message: "worse: load p99 +12 %".to_owned(),
+            message: "regression: load p99 +12 %".to_owned(),
         },
         thresholds: stalled().thresholds,
         ..Report::default()
     };
     let page = page(comparison, vec![run("before"), run("after")]);
     for part in [
-        ">Worse: load p99 +12 %</h2>",
+        ">Regression: load p99 +12 %</h2>",
         ">before</span>",
         ">after/1</td>",
     ] {
@@ -140,7 +140,7 @@ fn the_short_rest_of_a_phase_is_no_peak() {
     rest.length_ns = 5_000_000;
     report.intervals.push(rest);
     let figures = figures::of(&[report]);
-    let rates = figures.iter().find(|one| one.title == "Requests a second");
+    let rates = figures.iter().find(|one| one.title == "Throughput (req/s)");
     let points = &rates.unwrap().lines[0].points;
     assert_eq!(points.len(), 10);
     assert!(points.iter().all(|(_, rate)| *rate <= 100.0), "{points:?}");
@@ -197,8 +197,8 @@ fn a_server_that_does_not_keep_up_is_not_the_load_generators_fault() {
         message: "all clients were busy".to_owned(),
     });
     let page = page(report, Vec::new());
-    assert!(page.contains("all clients waited for the server"));
-    assert!(!page.contains("The load generator was the limit"));
+    assert!(page.contains("all clients were waiting for the server"));
+    assert!(!page.contains("Load generator: saturated"));
 }
 
 #[test]
@@ -258,12 +258,12 @@ fn a_network_is_a_matrix_with_the_slowest_pair_in_the_answer() {
     for part in [
         "<h1>iperf3-tcp between 3 workers</h1>",
         "b → a is the slowest of 3 pairs: 10.0 ±0.5 Gbit/s",
-        "The fastest is a → b with 20.0 ±0.5 Gbit/s. Each number is the mean bandwidth of 3 samples",
+        "The fastest pair is a → b: 20.0 ±0.5 Gbit/s. Each value is the mean bandwidth of 3 samples",
         "<th>&lt;c&gt;</th>",
     ] {
         assert!(shown.contains(part), "{part}: {shown}");
     }
-    for wrong in ["API server", "about the server", "client_worker"] {
+    for wrong in ["API server", "Load generator", "client_worker"] {
         assert!(!shown.contains(wrong), "{wrong}: {shown}");
     }
     let at = |name: &str| shown.rfind(&format!("<td>{name}</td>")).expect("a row");
@@ -308,13 +308,13 @@ fn a_network_is_compared_only_where_there_are_two_numbers() {
     };
     let one = page(report.clone(), Vec::new());
     assert!(
-        one.contains(">Each number is one sample of the latency:"),
+        one.contains(">Each value is a single latency sample."),
         "{one}"
     );
     report.metrics.pop();
     let none = page(report, Vec::new());
-    assert!(none.contains("No pair could be measured"), "{none}");
-    assert!(!none.contains("Each number"), "{none}");
+    assert!(none.contains("No worker pair could be measured"), "{none}");
+    assert!(!none.contains("Each value"), "{none}");
 }
 
 #[test]
@@ -332,7 +332,7 @@ fn an_incident_is_a_band_on_the_curves() {
     let figures = figures::of(&[whole]);
     let rates = figures
         .iter()
-        .find(|figure| figure.title == "Requests a second")
+        .find(|figure| figure.title == "Throughput (req/s)")
         .unwrap();
     let marks = [(0.0, "before"), (3.0, "during"), (7.0, "after")];
     assert_eq!(rates.marks, marks.map(|(at, name)| (at, name.to_owned())));

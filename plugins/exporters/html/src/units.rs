@@ -58,7 +58,7 @@ fn set(amount: &Amount) -> String {
     let unit = match &*amount.unit {
         "" => return text,
         "us" => "µs",
-        "requests-per-second" | "objects-per-second" | "/s" => "a second",
+        "requests-per-second" | "objects-per-second" | "/s" => "per second",
         unit => unit,
     };
     format!("{text}\u{a0}{unit}")

@@ -48,12 +48,14 @@ impl Exporter for Json {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if !matches!(context.sink_kind.as_str(), "file" | "stdout") {
-            let message = "json writes a file or standard output, neither a URL nor a directory";
+            let message = "the json exporter cannot write to a URL or a directory: expected a file or standard output";
             return Err(Failure::new("wrong-kind", message)
                 .hint("next", "use `--output json=PATH` or `--output json`"));
         }
         if config.max_interval_bytes.is_some() {
-            kperf_sdk::warn!("maxIntervalBytes has no effect: intervals of a long run are joined");
+            kperf_sdk::warn!(
+                "maxIntervalBytes has no effect: the intervals of a long run are merged"
+            );
         }
         Ok(Self {
             sink: context.sink,

@@ -261,7 +261,7 @@ fn overall(whole: &report::Report, test: &str) -> Case {
 fn phase_failure(whole: &report::Report, phase: &report::Phase) -> Option<String> {
     let is_planned = phase.end_state() == Some(EndState::Interrupted) && whole.is_completed();
     (!phase.is_completed() && !is_planned)
-        .then(|| format!("the phase {} ended early: {}", phase.name, phase.ended))
+        .then(|| format!("phase {} ended early: {}", phase.name, phase.ended))
 }
 
 fn exceeded(one: &report::Threshold) -> Option<String> {
@@ -271,9 +271,9 @@ fn exceeded(one: &report::Threshold) -> Option<String> {
     Some(match one.measured {
         _ if !one.reason.is_empty() => format!("{}: {}", one.expression, one.reason),
         Some(measured) => format!(
-            "{}: measured {measured} {}, the limit is {}",
+            "{}: measured {measured} {}, threshold {}",
             one.expression, one.unit, one.limit
         ),
-        None => format!("{}: nothing was measured", one.expression),
+        None => format!("{}: no samples", one.expression),
     })
 }

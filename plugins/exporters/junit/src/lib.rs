@@ -36,7 +36,7 @@ impl Exporter for JUnit {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if context.sink_kind == "http" {
-            let message = "junit writes a file, a directory or standard output, not a URL";
+            let message = "the junit exporter cannot write to a URL: expected a file, a directory or standard output";
             return Err(Failure::new("wrong-kind", message)
                 .hint("next", "use `--output junit=PATH` or `--output junit`"));
         }

@@ -149,12 +149,12 @@ fn whatever_failed_fails_its_case_and_the_run() {
         ],
     );
     whole.ended = "failed".to_owned();
-    whole.answer = answer("failed", "the run failed before its end");
+    whole.answer = answer("failed", "the run failed");
     for severity in ["error", "warning"] {
         whole.findings.push(report::Finding {
             severity: severity.to_owned(),
             code: format!("plugin/{severity}"),
-            message: "it said <no>".to_owned(),
+            message: "unexpected <value>".to_owned(),
         });
     }
     let text = written("stdout", json!({}), whole);
@@ -165,22 +165,16 @@ fn whatever_failed_fails_its_case_and_the_run() {
     assert_eq!(
         failure(&cases[0]).unwrap().lines().collect::<Vec<_>>(),
         [
-            "the run failed before its end",
-            "the phase main ended early: failed",
-            "plugin/error: it said <no>",
-            "pod_startup p99 <= 5s: measured 6.5 seconds, the limit is 5",
-            "nothing p99 <= 5s: nothing was measured",
+            "the run failed",
+            "phase main ended early: failed",
+            "plugin/error: unexpected <value>",
+            "pod_startup p99 <= 5s: measured 6.5 seconds, threshold 5",
+            "nothing p99 <= 5s: no samples",
         ]
     );
-    assert_eq!(
-        failure(&cases[1]),
-        Some("the phase main ended early: failed")
-    );
+    assert_eq!(failure(&cases[1]), Some("phase main ended early: failed"));
     assert_eq!(failure(&cases[2]), None);
-    assert_eq!(
-        failure(&cases[4]),
-        Some("nothing p99 <= 5s: nothing was measured")
-    );
+    assert_eq!(failure(&cases[4]), Some("nothing p99 <= 5s: no samples"));
 }
 
 #[test]
@@ -254,7 +248,7 @@ fn a_run_of_clusterloader2_s_measurements_has_its_names() {
     assert_eq!(cases[3].attribute("time"), Some("1.75"));
     assert_eq!(
         failure(&cases[3]),
-        Some("the phase [step: 04] Scale [them] [phase 1] ended early: failed")
+        Some("phase [step: 04] Scale [them] [phase 1] ended early: failed")
     );
     assert_eq!(failure(&cases[4]), None);
 }

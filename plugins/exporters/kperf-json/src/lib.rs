@@ -51,8 +51,7 @@ impl Exporter for KperfJson {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if !matches!(context.sink_kind.as_str(), "file" | "stdout") {
-            let message =
-                "kperf_json writes a file or standard output, neither a URL nor a directory";
+            let message = "the kperf_json exporter cannot write to a URL or a directory: expected a file or standard output";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output kperf_json=PATH` or `--output kperf_json`",

@@ -28,7 +28,7 @@ impl Exporter for KubeBurnerJson {
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
         if !matches!(&*context.sink_kind, "directory" | "http") {
-            let message = "kube_burner_json writes several files, or to an index";
+            let message = "the kube_burner_json exporter cannot write to a file or standard output: expected a directory or an index URL";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output kube-burner-json=DIRECTORY/` or `--output kube-burner-json=https://HOST:9200/INDEX`",
@@ -44,7 +44,7 @@ impl Exporter for KubeBurnerJson {
         let files = documents::of(&whole);
         if files.is_empty() {
             kperf_sdk::warn!(
-                "kube_burner_json has nothing to write: the run was none of kube_burner, or its jobs have skipIndexing"
+                "kube_burner_json has nothing to write: this is not a kube_burner run, or all its jobs set skipIndexing"
             );
             return Ok(());
         }
@@ -110,15 +110,17 @@ impl KubeBurnerJson {
         if let Some(first) = refused.first() {
             let receipt = self.post("/_bulk", first.clone())?;
             let count = refused.len();
-            let message = format!("the index refused {count} documents, the first with");
+            let message =
+                format!("cannot index {count} of the documents: the first was rejected with");
             return Err(failure(&message, &receipt));
         }
         if waiting.is_empty() {
             return Ok(());
         }
         let (count, tries) = (waiting.len(), PAUSES_MS.len());
-        let message =
-            format!("the index was too busy for {count} documents, which it got {tries} times");
+        let message = format!(
+            "cannot index {count} of the documents: still rejected with HTTP 429 after {tries} attempts"
+        );
         Err(Failure::new("refused", message).hint("status", "429"))
     }
 
@@ -138,7 +140,7 @@ impl KubeBurnerJson {
         if is_success && statuses.len() == documents.len() {
             return Ok(statuses);
         }
-        Err(failure("the index answered", &receipt))
+        Err(failure("bulk request failed with", &receipt))
     }
 
     fn post(&self, path: &str, body: String) -> Result<sink::Receipt, Failure> {
@@ -163,7 +165,7 @@ fn length_of_piece(documents: &[String]) -> usize {
 fn failure(what: &str, receipt: &sink::Receipt) -> Failure {
     let said = String::from_utf8_lossy(&receipt.body);
     let said: String = said.chars().filter(|c| !c.is_control()).take(500).collect();
-    let message = format!("{what} {}: {said}", receipt.status);
+    let message = format!("{what} HTTP {}: {said}", receipt.status);
     Failure::new("refused", message).hint("status", receipt.status.to_string())
 }
 

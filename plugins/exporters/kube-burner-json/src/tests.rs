@@ -274,7 +274,7 @@ fn an_index_gets_documents_that_can_be_sent_again() {
     testing::answer(200, br#"{"errors":false,"items":[]}"#);
     exporter.finish(report()).unwrap();
     let [delivery] = &testing::deliveries("out")[..] else {
-        panic!("not one request");
+        panic!("expected exactly one request");
     };
     assert_eq!(&*delivery.method, "POST");
     assert!(delivery.path.starts_with("/_bulk?"), "{}", delivery.path);
@@ -323,7 +323,7 @@ fn only_what_an_index_had_no_time_for_is_sent_again() {
     );
     let failure = exporter.finish(report()).unwrap_err();
     assert_eq!(numbers_of_requests(), [vec![0, 1, 2], vec![0], vec![2]]);
-    for words in ["refused 1 documents", "no date"] {
+    for words in ["cannot index 1 of the documents", "no date"] {
         assert!(failure.message.contains(words), "{}", failure.message);
     }
 }

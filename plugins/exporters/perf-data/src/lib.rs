@@ -34,7 +34,7 @@ impl Exporter for PerfData {
 
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         if context.sink_kind == "http" {
-            let message = "perf_data writes files, not to a URL";
+            let message = "the perf_data exporter cannot write to a URL: expected a file, a directory or standard output";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output perf-data=DIRECTORY/` or `--output perf-data=FILE`",
@@ -53,7 +53,7 @@ impl Exporter for PerfData {
             let names = names(&all);
             all.retain(|one| one.name == *only);
             if all.is_empty() {
-                let message = format!("the run has no summary `{only}`; it has {names}");
+                let message = format!("summary `{only}` not found; available summaries: {names}");
                 return Err(Failure::new("no-such-summary", message).hint("key", "summary"));
             }
         }
@@ -70,7 +70,7 @@ impl Exporter for PerfData {
 impl PerfData {
     fn write_directory(&self, all: &[Named], whole: &Report) -> Result<(), Failure> {
         if all.is_empty() {
-            kperf_sdk::warn!("perf_data wrote no file: the run measured no latencies");
+            kperf_sdk::warn!("perf_data wrote no files: the run has no latency samples");
         }
         let files = file_name::of(all, &file_name::end_of_run(whole));
         for (one, file) in all.iter().zip(files) {
@@ -93,17 +93,17 @@ fn not_exactly_one(all: &[Named]) -> Failure {
     if all.is_empty() {
         return Failure::new(
             "empty",
-            "the run measured no latencies: there is no summary",
+            "cannot write a summary: the run has no latency samples",
         );
     }
     let message = format!(
-        "the run has {} summaries, and a file or standard output holds one: {}",
+        "cannot write {} summaries to a single file or standard output: {}",
         all.len(),
         names(all)
     );
     Failure::new("several-summaries", message).hint(
         "next",
-        "give a directory, `--output perf-data=DIRECTORY/`, or choose one with `--output-set perf-data.summary=NAME`",
+        "write to a directory with `--output perf-data=DIRECTORY/`, or select a summary with `--output-set perf-data.summary=NAME`",
     )
 }
 

@@ -51,7 +51,7 @@ impl DataItem {
             Some(ns) => Ok(ns as f64 / 1e6),
             None if times.count == 0 => Ok(0.0),
             None => {
-                let message = format!("`{metric}` has values but no quantile {q}");
+                let message = format!("invalid report: `{metric}` has samples but no quantile {q}");
                 Err(Failure::new("invalid-report", message))
             }
         };

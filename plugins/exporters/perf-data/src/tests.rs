@@ -199,7 +199,7 @@ fn a_summary_is_clusterloader2_s_to_the_byte() {
     assert_eq!(of(""), STATELESS);
     let stateful: Value = serde_json::from_str(&of("Stateful")).unwrap();
     let items = stateful["dataItems"].as_array().unwrap();
-    assert_eq!(items.len(), 5, "no pod at all is five latencies of 0");
+    assert_eq!(items.len(), 5, "an empty pod set has five zero latencies");
     assert!(items.iter().all(|item| item["data"]["Perc99"] == 0));
 }
 

@@ -23,7 +23,7 @@ impl Exporter for PerfscaleAudit {
 
     fn begin(context: BeginContext, _: Config) -> Result<Self, Failure> {
         if !matches!(&*context.sink_kind, "file" | "stdout") {
-            let message = "perfscale_audit writes a file or standard output";
+            let message = "the perfscale_audit exporter cannot write to a URL or a directory: expected a file or standard output";
             return Err(Failure::new("wrong-kind", message).hint(
                 "next",
                 "use `--output perfscale-audit=perf-audit-results.json`",

@@ -32,7 +32,7 @@ pub(crate) fn check(config: &Config, context: &BeginContext) -> Result<(), Failu
             return Err(Failure::invalid_config(
                 format!("grouping.{name}"),
                 format!(
-                    "grouping.{name} would overwrite the label `{name}` of the samples; choose another name"
+                    "grouping.{name} would overwrite the sample label `{name}`; choose another name"
                 ),
             ));
         }

@@ -85,21 +85,21 @@ impl Config {
         if self.job.is_empty() {
             return Err(Failure::invalid_config(
                 "job",
-                "job must not be empty: the Pushgateway refuses it",
+                "job must not be empty: the Pushgateway requires a job name",
             ));
         }
         for name in self.grouping.keys() {
             let key = format!("grouping.{name}");
             if !is_label_name(name) {
                 let message = format!(
-                    "grouping.{name} is not a label name: use letters, digits and _, no digit first, no __ in front"
+                    "grouping.{name} is not a valid label name: use letters, digits and _, and do not start with a digit or __"
                 );
                 return Err(Failure::invalid_config(key, message));
             }
             if name == "job" {
                 return Err(Failure::invalid_config(
                     key,
-                    "grouping.job is set by `job`; leave it out here",
+                    "grouping.job is not allowed: set the `job` option instead",
                 ));
             }
         }
@@ -114,7 +114,7 @@ impl Config {
                 .iter()
                 .all(|bound| bound.is_finite() && *bound > 0.0)
         {
-            let message = "buckets must be numbers above 0 in strictly ascending order, in seconds";
+            let message = "buckets must be positive numbers of seconds in strictly ascending order";
             return Err(Failure::invalid_config("buckets", message));
         }
         Ok(())

@@ -36,7 +36,7 @@ impl Latency {
             let decoded = decode(&histogram.hdr_v2_deflate_base64)?;
             if decoded.len() != histogram.count {
                 let message = format!(
-                    "a histogram of {} values has {} in its encoded form",
+                    "invalid histogram in the report: count is {}, but the encoded sample count is {}",
                     histogram.count,
                     decoded.len()
                 );
@@ -131,7 +131,7 @@ impl Latency {
 
 fn decode(base64: &str) -> Result<Histogram<u64>, Failure> {
     let invalid = |error: String| {
-        let message = format!("a histogram of the report cannot be decoded: {error}");
+        let message = format!("cannot decode a histogram in the report: {error}");
         Failure::new("invalid-report", message)
     };
     let deflated = STANDARD

@@ -37,7 +37,7 @@ impl Exporter for Pushgateway {
     fn begin(context: BeginContext, config: Config) -> Result<Self, Failure> {
         config.validate()?;
         if context.sink_kind == "directory" {
-            let message = "pushgateway writes to a URL, a file or standard output, not a directory";
+            let message = "the pushgateway exporter cannot write to a directory: expected a URL, a file or standard output";
             return Err(Failure::new("wrong-kind", message)
                 .hint("next", "use `--output pushgateway=http://HOST:9091`"));
         }
@@ -67,7 +67,7 @@ impl Exporter for Pushgateway {
         exposition.rename_colliding_labels(&self.config.grouping);
         // Do not retry: newer results would be available by then.
         if let Err(failure) = self.push(&exposition, false) {
-            kperf_sdk::warn!("the results so far were not pushed: {}", failure.message);
+            kperf_sdk::warn!("cannot push intermediate results: {}", failure.message);
         }
         Ok(())
     }
@@ -85,7 +85,7 @@ impl Exporter for Pushgateway {
         if self.is_url {
             for (name, renamed) in exposition.rename_colliding_labels(&self.config.grouping) {
                 kperf_sdk::warn!(
-                    "grouping.{name} collides with the label `{name}` of some samples, which is pushed as `{renamed}`"
+                    "grouping.{name} collides with the sample label `{name}`; pushing the sample label as `{renamed}`"
                 );
             }
             self.push(&exposition, true)
@@ -119,7 +119,7 @@ impl Pushgateway {
             .map(|c| if c.is_control() { ' ' } else { c })
             .collect();
         let (status, method, path) = (receipt.status, &delivery.method, &self.path);
-        let mut message = format!("the Pushgateway answered {status} to {method} {path}");
+        let mut message = format!("the Pushgateway returned HTTP {status} for {method} {path}");
         if !said.trim().is_empty() {
             message = format!("{message}: {}", said.trim());
         }

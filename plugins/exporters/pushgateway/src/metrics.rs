@@ -65,12 +65,12 @@ fn object_times(
     let labels = with_foreign(labels, &one.labels);
     exposition.gauge(
         "kperf_objects_missing",
-        "Objects that never came so far as to have a time.",
+        "Objects without a latency sample because they did not reach the measured state.",
         labels.clone(),
         one.missing as f64,
     );
     let latency = Latency::read(&one.times, bounds)?;
-    let help = "Times of objects, by what they took";
+    let help = "Object latency by distribution";
     distribution(exposition, "object", help, labels, &latency, shape);
     Ok(())
 }
@@ -79,23 +79,23 @@ fn threshold(exposition: &mut Exposition, one: &report::Threshold) {
     let labels = Labels::new().with("threshold", &one.expression);
     exposition.gauge(
         "kperf_threshold_passed",
-        "Whether a limit set by the user was kept: 1 or 0.",
+        "Whether the threshold passed (1) or not (0).",
         labels.clone(),
         if one.passed { 1.0 } else { 0.0 },
     );
     let labels = labels.with("unit", &one.unit);
-    let help = "The limit, in the unit of its label.";
+    let help = "Limit of the threshold, in the unit given by the unit label.";
     exposition.gauge("kperf_threshold_limit", help, labels.clone(), one.limit);
     if let Some(measured) = one.measured {
-        let help = "What was measured against the limit, in the unit of its label.";
+        let help = "Measured value that the threshold was evaluated on, in the unit given by the unit label.";
         exposition.gauge("kperf_threshold_measured", help, labels, measured);
     }
 }
 
-const RUN_INFO_HELP: &str = "What the run was; always 1.";
+const RUN_INFO_HELP: &str = "Information about the run; always 1.";
 
 fn run_state(exposition: &mut Exposition, in_progress: bool) {
-    let help = "Whether the run was still going on at the time of the push: 1 or 0.";
+    let help = "Whether the run was in progress at the time of the push (1) or not (0).";
     exposition.gauge(
         "kperf_run_in_progress",
         help,
@@ -127,11 +127,11 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
                 ("sha256", &plugin.sha256),
             ],
         );
-        let help = "A plugin that took part; always 1.";
+        let help = "Information about a plugin used in the run; always 1.";
         exposition.gauge("kperf_run_plugin_info", help, labels, 1.0);
     }
 
-    let help = "The load generator's judgement of its own measurement: 1 for the verdict that holds, else 0.";
+    let help = "Load generator status (certified = ok, suspect = degraded, invalid = saturated): 1 for the current status, otherwise 0.";
     let known = LoadGeneratorStatus::ALL
         .iter()
         .map(|status| status.as_str());
@@ -144,7 +144,7 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
             holds,
         );
     }
-    let help = "Findings of the run by severity; their texts are in the report document.";
+    let help = "Number of findings by severity; see the report for their messages.";
     for &severity in Severity::ALL {
         let found = whole
             .findings
@@ -161,14 +161,14 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
     let started = whole.start_unix_us as f64 / 1e6;
     exposition.gauge(
         "kperf_run_start_timestamp_seconds",
-        "When the run began, seconds since 1970.",
+        "Start time of the run in seconds since the Unix epoch.",
         Labels::new(),
         started,
     );
     let length = seconds(whole.length_ns);
     exposition.gauge(
         "kperf_run_duration_seconds",
-        "How long the run took.",
+        "Duration of the run in seconds.",
         Labels::new(),
         length,
     );
@@ -180,7 +180,7 @@ fn run(exposition: &mut Exposition, whole: &report::Report) {
 fn phases(exposition: &mut Exposition, totals: &Totals, shape: Shape) {
     for (name, phase) in totals {
         let labels = Labels::new().with("phase", name);
-        let help = "How long the phase took, or has taken so far.";
+        let help = "Duration of the phase in seconds, or its elapsed time if it is still running.";
         exposition.gauge(
             "kperf_phase_duration_seconds",
             help,
@@ -206,7 +206,7 @@ fn phase_counters(exposition: &mut Exposition, labels: &Labels, phase: &PhaseTot
             "kperf_phase_{}_total",
             sanitised(counter).trim_end_matches("_total")
         );
-        let help = format!("Counter `{counter}` of the phase.");
+        let help = format!("Phase counter `{counter}`.");
         exposition.counter(&name, &help, labels.clone(), *value);
     }
 }
@@ -217,7 +217,7 @@ fn series_metrics(
     series: &SeriesTotals,
     shape: Shape,
 ) {
-    let help = "Requests that ended, by result.";
+    let help = "Completed requests by result.";
     for (result, count) in [("success", series.succeeded), ("failure", series.failed)] {
         exposition.counter(
             "kperf_requests_total",
@@ -230,12 +230,12 @@ fn series_metrics(
         let labels = labels.clone().with("class", class);
         exposition.counter(
             "kperf_request_errors_total",
-            "Failed requests, by class.",
+            "Failed requests by error class.",
             labels,
             *count,
         );
     }
-    let help = "Bytes of response bodies.";
+    let help = "Response body bytes received.";
     exposition.counter(
         "kperf_received_bytes_total",
         help,
@@ -246,7 +246,7 @@ fn series_metrics(
         let labels = labels.clone().with("event", event);
         exposition.counter(
             "kperf_series_events_total",
-            "Other counts of a series, by event.",
+            "Other series counters by event.",
             labels,
             *count,
         );
@@ -254,12 +254,12 @@ fn series_metrics(
     let times = [
         (
             "response",
-            "From the intended send to the end of the response (of a watch: its headers); successes and timeouts",
+            "Time from the scheduled send to the end of the response (for a watch, its headers); covers successes and timeouts",
             &series.response_time,
         ),
         (
             "service",
-            "From the actual send to the end of the response (of a watch: its headers); successes and timeouts",
+            "Time from the actual send to the end of the response (for a watch, its headers); covers successes and timeouts",
             &series.service_time,
         ),
     ];
@@ -279,11 +279,11 @@ fn distribution(
     match shape {
         Shape::Histogram => {
             let name = format!("kperf_{clock}_time_seconds");
-            exposition.histogram(&name, &format!("{help}, as buckets."), labels, latency);
+            exposition.histogram(&name, &format!("{help} (histogram)."), labels, latency);
         }
         Shape::Summary => {
             let name = format!("kperf_{clock}_time_summary_seconds");
-            exposition.summary(&name, &format!("{help}, as quantiles."), labels, latency);
+            exposition.summary(&name, &format!("{help} (summary)."), labels, latency);
         }
     }
 }

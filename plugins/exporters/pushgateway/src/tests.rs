@@ -198,11 +198,14 @@ fn check_format(text: &str) {
             );
         } else {
             let (sample, value) = line.rsplit_once(' ').unwrap();
-            assert!(samples.insert(sample.to_owned()), "twice: {sample}");
+            assert!(
+                samples.insert(sample.to_owned()),
+                "duplicate sample: {sample}"
+            );
             let name = sample.split('{').next().unwrap();
             let rest = name
                 .strip_prefix(&family.0)
-                .unwrap_or_else(|| panic!("{name} is outside of {}", family.0));
+                .unwrap_or_else(|| panic!("{name} does not belong to family {}", family.0));
             let allowed: &[&str] = match family.1.as_str() {
                 "histogram" => &["_bucket", "_sum", "_count"],
                 "summary" => &["", "_sum", "_count"],
@@ -390,7 +393,7 @@ fn pushes_on_the_way_carry_totals_so_far_and_may_fail() {
     assert_eq!(
         testing::logs().len(),
         1,
-        "a warning for the push that failed"
+        "expected one warning for the failed push"
     );
     exporter.finish(summary()).unwrap();
     let deliveries = testing::deliveries("gateway");
@@ -498,7 +501,10 @@ fn a_real_pushgateway_takes_every_form() {
         "percent=\"%2F\"",
         "sign=\"a?b#c&d+e=f;g,h:i@j\"",
     ] {
-        assert!(metrics.contains(label), "{label} did not survive the way");
+        assert!(
+            metrics.contains(label),
+            "{label} is missing from the Pushgateway's metrics"
+        );
     }
     let buckets = metrics
         .lines()

@@ -205,8 +205,8 @@ impl Generator for Kubelets {
             .collect();
         if by_user.len() * 4 > MOST_TEMPLATES {
             let message = format!(
-                "a thread can send in the names of {} nodes at most, and has {}: use more threads (--shards), several processes, or \
-                 your own name",
+                "a thread can impersonate at most {} nodes, but has {}; use more threads (--shards) or more processes, or disable \
+                 `impersonate`",
                 MOST_TEMPLATES / 4,
                 by_user.len()
             );
@@ -217,12 +217,12 @@ impl Generator for Kubelets {
         }
         if context.shard == 0 && !run.is_empty() {
             kperf_sdk::warn!(
-                "the nodes stay after the load; `kperf-host cleanup --run {run}` deletes them"
+                "the simulated nodes remain after the load test; delete them with `kperf-host cleanup --run {run}`"
             );
         }
         if context.shard == 0 && context.shards > config.nodes {
             kperf_sdk::warn!(
-                "some threads have no node, and their part of a total is not sent: use `--shards {}`",
+                "there are more threads than nodes, so the idle threads' share of a request total is not sent; use `--shards {}`",
                 config.nodes
             );
         }

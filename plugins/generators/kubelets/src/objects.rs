@@ -140,7 +140,7 @@ fn node(labels: &Value) -> Value {
         })
     });
     let conditions = CONDITIONS.map(|(kind, status, reason)| {
-        json!({"type": kind, "status": status, "reason": reason, "message": "no kubelet is here, only its requests"})
+        json!({"type": kind, "status": status, "reason": reason, "message": "simulated node: no kubelet is running"})
     });
     json!({
         "apiVersion": "v1",

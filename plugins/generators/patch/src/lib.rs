@@ -69,7 +69,8 @@ impl Numbered {
         }
         let parts: Vec<&str> = body.split(placeholder).collect();
         let [before, after] = parts.as_slice() else {
-            let message = format!("`{placeholder}` must stand in the body once");
+            let message =
+                format!("placeholder `{placeholder}` must appear exactly once in the body");
             return Err(Failure::invalid_config("placeholder", message));
         };
         // The numbers depend on the run ID, because the objects may still hold the patches of an earlier run with the
@@ -241,8 +242,8 @@ impl Generator for Patch {
             && has_fixed_body(&bodies)
         {
             kperf_sdk::warn!(
-                "{}: a patch always sets the same values and no other changes them, so that it writes each object once and \
-                 nothing after that, as with kperf; a `placeholder` in its body makes the values differ",
+                "{}: a patch always sets the same values and no other patch changes them, so it writes each object once and \
+                 later requests are no-ops, as with kperf; use a `placeholder` in its body to vary the values",
                 objects.0
             );
         }

@@ -102,7 +102,7 @@ impl Generator for PostDel {
             return Err(Failure::invalid_config("resource", message));
         }
         if config.namespace.is_empty() {
-            kperf_sdk::warn!("post_del has no namespace; an API server will refuse its requests");
+            kperf_sdk::warn!("post_del has no namespace; the API server will reject its requests");
         }
         let query = base_query(context);
         let collection = resource.path(&config.namespace);

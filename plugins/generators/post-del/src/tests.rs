@@ -50,7 +50,7 @@ fn drive(
 fn series_and_paths_are_kperfs() {
     let opened = open(with("namespace", json!("ns1")));
     let [create, delete] = &opened.templates[..] else {
-        panic!("two templates");
+        panic!("expected two templates");
     };
     assert_eq!(
         create.series,
@@ -113,7 +113,7 @@ fn nothing_is_deleted_before_a_creation_succeeded() {
         let opened = open(PostDel::default_config().unwrap());
         let posts = drive(&opened, 300, "POST", |_| status);
         let names: BTreeSet<_> = posts.iter().map(name).collect();
-        assert_eq!(names.len(), posts.len(), "names repeat");
+        assert_eq!(names.len(), posts.len(), "pod names must be unique");
         let (requests, _) = opened.next(100).unwrap();
         assert!(requests.iter().all(|request| request.method == "POST"));
     }

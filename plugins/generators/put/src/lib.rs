@@ -58,7 +58,7 @@ impl Config {
         let (key, size) = match (self.payload_size, self.value_size) {
             (Some(size), Some(older)) if size != older => {
                 let message =
-                    "payloadSize and its older spelling valueSize are both set, and differ";
+                    "payloadSize and its deprecated alias valueSize are set to different values";
                 return Err(Failure::invalid_config("valueSize", message));
             }
             (None, Some(size)) => ("valueSize", size),
@@ -117,7 +117,7 @@ impl Generator for Put {
         )?;
         let payload_bytes = config.payload_bytes()?;
         if config.namespace.is_empty() {
-            kperf_sdk::warn!("put has no namespace; an API server will refuse its requests");
+            kperf_sdk::warn!("put has no namespace; the API server will reject its requests");
         }
         let name = json_text(&config.name);
         let namespace = json_text(&config.namespace);

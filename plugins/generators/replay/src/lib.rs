@@ -131,7 +131,7 @@ impl Generator for Replay {
         if log.is_empty() {
             return Err(Failure::invalid_config(
                 "log",
-                format!("there is nothing to send: {}", log.summary()),
+                format!("nothing to send: {}", log.summary()),
             ));
         }
         let shapes = log.shapes()?;
@@ -140,7 +140,7 @@ impl Generator for Replay {
             return Err(Failure::invalid_config(
                 "impersonate",
                 format!(
-                    "{path} has more than {MAX_SHAPES} kinds of requests by user, the most that can be sent: send a shorter part of it"
+                    "{path} exceeds the limit of {MAX_SHAPES} distinct combinations of user and request kind; replay a shorter part of it"
                 ),
             ));
         }
@@ -218,7 +218,7 @@ impl Generator for Replay {
             let known = self.templates.get(&request.shape);
             let Some(&template) = known.or_else(|| self.templates.get(&request.shape.other()))
             else {
-                return Err("the log has changed while it was read".into());
+                return Err("the log changed while it was being read".into());
             };
             let mut made = batch.request(template).path(&request.uri);
             if let Some(revision) = self
@@ -251,7 +251,7 @@ impl ReactiveGenerator for Replay {
                 Some(revision) => self.revision.known = Some(revision.to_owned()),
                 None if self.revision.known.is_none() => {
                     kperf_sdk::warn!(
-                        "the server does not say its resource version: watches begin with the objects that are there"
+                        "the server did not return a resource version, so watches start with the existing objects"
                     );
                     self.revision.known = Some(String::new());
                 }
@@ -289,7 +289,7 @@ impl Replay {
             let due_ns = LEAD_NS.saturating_add((since_first_ns as f64 / self.speed) as u64);
             if due_ns > LAST_NS {
                 kperf_sdk::warn!(
-                    "requests that are due after 100 days are left out: the log has a wrong time, or `speed` is too low"
+                    "skipping requests scheduled more than 100 days ahead: the log has an invalid timestamp, or `speed` is too low"
                 );
                 self.is_over = true;
                 break;

@@ -111,9 +111,9 @@ impl Lines {
     /// Returns the kinds of input skipped so far, each with its count.
     pub(crate) fn skipped(&self) -> impl Iterator<Item = (&'static str, u64)> {
         let all = [
-            ("events that are cut", self.cut_events),
-            ("bytes beyond the first 16 MiB of a line", self.excess_bytes),
-            ("zero bytes", self.zero_bytes),
+            ("truncated event", self.cut_events),
+            ("byte beyond the first 16 MiB of a line", self.excess_bytes),
+            ("NUL byte", self.zero_bytes),
         ];
         all.into_iter().filter(|(_, count)| *count > 0)
     }

@@ -146,7 +146,7 @@ impl Found {
         // No warning for a newest-first log: it is either sorted completely, so that no request is late, or rejected.
         (self.disorder > FAR && !self.is_newest_first()).then(|| {
             format!(
-                "lines are up to {} s out of order: put the logs of several servers together by time",
+                "lines are up to {} s out of order; merge the logs of multiple servers by timestamp",
                 self.disorder.as_secs()
             )
         })
@@ -236,7 +236,7 @@ impl Log {
             return Err(Failure::invalid_config(
                 "log",
                 format!(
-                    "{} has its newest lines first and is too long to be sorted: export it oldest first (`gcloud logging read \
+                    "{} is ordered newest first and is too long to sort; export it oldest first (`gcloud logging read \
                      --order=asc`), or reverse it with `tac`",
                     log.rules.log
                 ),
@@ -379,10 +379,10 @@ impl Log {
         let log = &self.rules.log;
         let mut text = if self.is_read {
             let requests = requests + watches;
-            format!("{log}: {requests} requests in {seconds:.1} s, {watches} of them watches")
+            format!("{log}: {requests} requests in {seconds:.1} s (watches: {watches})")
         } else {
             format!(
-                "{log}: {requests} requests in its first {seconds:.1} s, watches apart; the rest is read while they are sent"
+                "{log}: {requests} requests in its first {seconds:.1} s, excluding watches; the rest is read during the replay"
             )
         };
         if let Some(disorder) = disorder {
@@ -390,13 +390,13 @@ impl Log {
         }
         if self.found.gke_since_ns.is_some() {
             text.push_str(
-                "; Cloud Logging has no queries: requests are sent without selectors, limits and resource versions",
+                "; Cloud Logging does not record query strings, so requests are sent without selectors, limits or resource versions",
             );
         }
         let left_out = left_out.iter().map(|(what, count)| (*what, *count));
         for (number, (what, count)) in left_out.chain(self.lines.skipped()).enumerate() {
-            text.push_str(if number == 0 { "; left out: " } else { ", " });
-            text.push_str(&format!("{count} {what}"));
+            text.push_str(if number == 0 { "; skipped: " } else { ", " });
+            text.push_str(&format!("{count} x {what}"));
         }
         text
     }

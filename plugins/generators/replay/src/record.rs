@@ -8,8 +8,8 @@ use serde_json::{Value, json, value::RawValue};
 
 use crate::request::{LeftOut, Place};
 
-const UNREADABLE: LeftOut = "lines that cannot be read";
-const OTHER_SERVICES: LeftOut = "entries of other Google services";
+const UNREADABLE: LeftOut = "unreadable line";
+const OTHER_SERVICES: LeftOut = "entry of another Google service";
 
 #[derive(Debug)]
 pub struct Record<'a> {
@@ -81,7 +81,10 @@ fn object(value: &RawValue) -> Option<Cow<'_, str>> {
 
 impl<'a> Record<'a> {
     /// Parses a line. Returns `Ok(None)` if the line adds no information about a request.
-    #[expect(clippy::result_unit_err, reason = "there is one way to be unreadable")]
+    #[expect(
+        clippy::result_unit_err,
+        reason = "an unreadable line is the only possible error"
+    )]
     pub fn read(line: &'a [u8]) -> Result<Option<Self>, ()> {
         Self::of_line(line).map_err(drop)
     }

@@ -46,7 +46,7 @@ impl Rename {
         {
             return Err(Failure::invalid_config(
                 "namespaces",
-                format!("`{from}: {to}` has more than one `*`"),
+                format!("invalid rename `{from}: {to}`: each side may contain at most one `*`"),
             ));
         }
         let patterns = patterns.iter();

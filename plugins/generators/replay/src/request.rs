@@ -118,11 +118,11 @@ const OF_RECORDED_SERVER: [&str; 3] = ["resourceVersion", "uid", "ownerReference
 /// The reason why a record is not replayed.
 pub(crate) type LeftOut = &'static str;
 
-pub(crate) const CONNECTIONS: LeftOut = "exec, attach, port-forward, proxy and followed logs";
-pub(crate) const WRITES: LeftOut = "writes (`writes: true` sends them)";
-pub(crate) const WITHOUT_BODY: LeftOut = "writes whose body the log does not have";
-pub(crate) const SECRETS: LeftOut = "writes of secrets and tokens";
-pub(crate) const UNKNOWN: LeftOut = "requests of unknown methods";
+pub(crate) const CONNECTIONS: LeftOut = "exec/attach/port-forward/proxy/log-follow request";
+pub(crate) const WRITES: LeftOut = "write (set `writes: true` to replay writes)";
+pub(crate) const WITHOUT_BODY: LeftOut = "write without a recorded body";
+pub(crate) const SECRETS: LeftOut = "write of a secret or token";
+pub(crate) const UNKNOWN: LeftOut = "request with an unknown method";
 
 impl Request {
     pub(crate) fn of(record: &Record<'_>, rename: &Rename, writes: bool) -> Result<Self, LeftOut> {

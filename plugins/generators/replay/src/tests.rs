@@ -125,7 +125,7 @@ fn a_server_that_does_not_say_its_version_is_asked_all_the_same() {
     assert_eq!(asked.len(), 1);
     assert!(
         opened.next(16).unwrap().0.is_empty(),
-        "its answer is on the way"
+        "the watch must wait for the resource version response"
     );
     opened.observe(&[asked[0].answered(403)]).unwrap();
     assert_eq!(
@@ -145,9 +145,9 @@ fn what_is_left_out_is_counted() {
     assert_eq!(failure.find_hint("key"), Some("log"));
     for said in [
         "nothing to send",
-        "1 writes",
-        "1 exec",
-        "1 lines that cannot be read",
+        "1 x write",
+        "1 x exec",
+        "1 x unreadable line",
     ] {
         assert!(failure.message.contains(said), "{}", failure.message);
     }
@@ -180,11 +180,7 @@ fn what_stands_around_events_is_passed_over_and_counted() {
     };
     testing::open_with::<Replay>(&context, json!({"log": "audit.log"})).unwrap();
     let (_, said) = testing::logs().pop().unwrap();
-    for part in [
-        "4 requests",
-        "1 lines that cannot be read",
-        "5000 zero bytes",
-    ] {
+    for part in ["4 requests", "1 x unreadable line", "5000 x NUL byte"] {
         assert!(said.contains(part), "{said}");
     }
 }
@@ -295,7 +291,7 @@ fn a_long_log_is_read_while_it_is_sent() {
     );
     let (_, said) = testing::logs().pop().unwrap();
     assert!(
-        said.contains("220002 requests") && said.contains("1 writes"),
+        said.contains("220002 requests") && said.contains("1 x write"),
         "{said}"
     );
 }

@@ -22,7 +22,7 @@ impl Judged {
         match &self.not_measured {
             Some(limit) if there_was_something => {
                 let message =
-                    format!("`{limit}` is about something that this search does not measure");
+                    format!("threshold `{limit}` uses a metric that this search does not measure");
                 Err(Failure::invalid_config("limits", message))
             }
             _ => Ok(()),
@@ -83,12 +83,12 @@ fn in_words(limit: &str, judged: &run::Judged, failed: f64) -> String {
     match (judged.measured, &*judged.unit) {
         // Only successful requests have a latency, and few succeeded.
         (Some(_), "seconds") if failed > 0.5 => format!(
-            "`{limit}` does not hold, as {:.0} % of the requests failed",
+            "threshold `{limit}` failed ({:.0}% of requests returned errors)",
             failed * 100.0
         ),
-        (None, _) => format!("`{limit}` was not measured"),
+        (None, _) => format!("threshold `{limit}` failed (no samples)"),
         (Some(value), unit) => format!(
-            "`{limit}` does not hold, it is {}",
+            "threshold `{limit}` failed (measured {})",
             Amount::beside(value, number(limit), unit)
         ),
     }
@@ -124,7 +124,7 @@ mod tests {
                 unit: unit.to_owned(),
                 passed: false,
             };
-            let words = format!("`{limit}` does not hold, it is {shown}");
+            let words = format!("threshold `{limit}` failed (measured {shown})");
             assert_eq!(in_words(limit, &judged, 0.0), words);
         }
     }

@@ -339,37 +339,32 @@ impl Numbers {
     fn unseen(&self) -> Option<String> {
         if self.cores_used.is_none() {
             let why = self.unread.as_deref();
-            let why = why.unwrap_or("its `/metrics` have no `process_cpu_seconds_total`");
-            return Some(format!("the server does not show its own numbers: {why}"));
+            let why = why.unwrap_or("`/metrics` has no `process_cpu_seconds_total`");
+            return Some(format!("server metrics are unavailable: {why}"));
         }
         let core_wait = self.core_wait_p99.or(self.without_core);
         let unseen: Vec<String> = [
             (
                 core_wait,
-                "it waited for a core",
+                "CPU scheduling latency",
                 "go_sched_latencies_seconds",
             ),
             (
                 self.queue_p99,
-                "requests waited in its queues",
+                "APF queue wait",
                 "apiserver_flowcontrol_request_wait_duration_seconds",
             ),
             (
                 self.etcd_p99,
-                "etcd was slow",
+                "etcd latency",
                 "etcd_request_duration_seconds",
             ),
         ]
         .into_iter()
         .filter(|(seconds, ..)| seconds.is_none())
-        .map(|(_, what, source)| format!("{what} (its `/metrics` have no `{source}`)"))
+        .map(|(_, what, source)| format!("{what} (`/metrics` has no `{source}`)"))
         .collect();
-        (!unseen.is_empty()).then(|| {
-            format!(
-                "the server does not show whether {}",
-                unseen.join(", or whether ")
-            )
-        })
+        (!unseen.is_empty()).then(|| format!("the server does not report {}", unseen.join(" or ")))
     }
 }
 
@@ -388,96 +383,94 @@ impl Cause {
     pub fn sentence(&self) -> String {
         match self {
             Self::Client(false) => {
-                "this machine cannot send more: let several send, with --local or --runner-image"
+                "the load generator is saturated: distribute the load with --local or --runner-image"
                     .to_owned()
             }
             Self::Client(true) => {
-                "this machine, on which the server runs too, has no cores left to send more: search from another one"
+                "the load generator is saturated and shares its CPU cores with the server: run the search from another machine"
                     .to_owned()
             }
             Self::ServerCpu(used, all) => {
-                format!("the processors of the API server, {used:.1} of {all:.0} cores were busy")
+                format!("API server CPU ({used:.1} of {all:.0} cores used)")
             }
             Self::SharedCores(used, all) => format!(
-                "the processors of the API server: it had {used:.1} of {all:.0} cores and waited for more, which others used"
+                "API server CPU contention (it used {used:.1} of {all:.0} cores and waited for cores that other processes used)"
             ),
             Self::Throttled(share) => format!(
-                "the limit on the processor time of the API server, which was used up in {:.0} % of its periods",
+                "the API server's CPU limit (throttled in {:.0}% of periods)",
                 share.min(1.0) * 100.0
             ),
             Self::CoreWait(seconds) => format!(
-                "the processors of the API server, whose work waited up to {seconds:.2} s for a core each time"
+                "API server CPU (p99 scheduling latency {seconds:.2} s)"
             ),
             Self::Clients(clients) => format!(
-                "the clients, as all {clients} waited for answers: give more with --client, or leave it out"
+                "the number of clients (all {clients} were waiting for responses): raise --client, or omit it"
             ),
             Self::Streams(seconds) => format!(
                 "requests waited for an HTTP/2 stream (p99 {}): raise --conns",
                 kperf_text::seconds(*seconds)
             ),
-            Self::Restart => "the API server itself, which ended and began anew: its log, or that of \
-                              its machine, says whether it ran out of memory"
+            Self::Restart => "the API server restarted: check its log, or the log of its machine, for an out-of-memory kill"
                 .to_owned(),
-            Self::Memory => "the memory limit of the API server (GOMEMLIMIT), which made it spend its \
-                             time on collecting garbage"
+            Self::Memory => "the API server's memory limit (GOMEMLIMIT), which made it spend its time on garbage collection"
                 .to_owned(),
             Self::Webhooks(seconds, webhook, level) => {
                 let mut text = match webhook {
                     Some(one) if one.converts => format!("the conversion webhook of `{}`", one.name),
                     Some(one) => format!("the admission webhook `{}`", one.name),
-                    None => "the admission webhook".to_owned(),
+                    None => "an admission webhook".to_owned(),
                 };
                 let mean = webhook.as_ref().and_then(|one| one.mean);
                 match mean.filter(|mean| *seconds <= mean * WEBHOOK_BUCKETS) {
                     Some(mean) => write!(
                         text,
-                        ", which took {} on average",
+                        " (mean latency {})",
                         kperf_text::seconds(mean)
                     ),
-                    None => write!(text, ", which took up to {seconds:.2} s"),
+                    None => write!(text, " (p99 latency {seconds:.2} s)"),
                 }
                 .ok();
                 if let Some(level) = level {
                     write!(
                         text,
-                        ", while its requests kept seats of the priority level `{level}` from others"
+                        ", whose requests held APF seats that other requests in priority level `{level}` were waiting for"
                     )
                     .ok();
                 }
                 text
             }
             Self::Fairness(rejected, seconds, level) => {
-                let mut text = "priority and fairness of the API server".to_owned();
+                let mut text = "API Priority and Fairness".to_owned();
                 if let Some(level) = level {
-                    write!(text, ", where the priority level `{level}` was full").ok();
+                    write!(text, ", priority level `{level}` saturated").ok();
                 }
                 if *rejected > REJECTED_SHARE {
                     // Writing to a String cannot fail.
                     write!(
                         text,
-                        ", which rejected {:.1} % of the requests",
+                        ", {:.1}% of requests rejected",
                         rejected * 100.0
                     )
                     .ok();
                 }
                 if *seconds > 0.0 {
-                    write!(text, ", with up to {seconds:.2} s in its queues").ok();
+                    write!(text, ", p99 queue wait {seconds:.2} s").ok();
                 }
                 text
             }
             Self::Etcd(seconds, lacks_core) => {
                 let waits = if *lacks_core {
-                    ", and waited longer for a core than it had one"
+                    ", which spent more time waiting for CPU than running"
                 } else {
                     ""
                 };
-                format!("etcd, which took up to {seconds:.2} s{waits}")
+                format!("etcd (p99 latency {seconds:.2} s){waits}")
             }
             Self::Unknown(None) => {
-                "nothing that the server shows: neither processors, memory, queues, webhooks nor etcd"
+                "unknown: the server metrics show no saturation of CPU, memory, APF queues, webhooks or etcd"
                     .to_owned()
             }
-            Self::Unknown(Some(unseen)) => format!("unknown, as {unseen}"),
+            Self::Unknown(Some(unseen)) => format!("unknown, because {unseen}"),
         }
     }
 }

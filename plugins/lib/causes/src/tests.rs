@@ -166,7 +166,7 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
         ..calm()
     };
     let words = |numbers: &Numbers| numbers.cause(&calm()).sentence();
-    assert!(words(&full.clone().named(&waits)).contains("level `b` was full"));
+    assert!(words(&full.clone().named(&waits)).contains("level `b` saturated"));
     let rejected = [
         &waits[..],
         &[measure("server_rejected", "priority_level", "a", 3.0)],
@@ -176,7 +176,7 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
         rejected: Some(300.0),
         ..full
     };
-    assert!(words(&full.named(&rejected)).contains("level `a` was full"));
+    assert!(words(&full.named(&rejected)).contains("level `a` saturated"));
 
     let slow = Numbers {
         webhooks_p99: Some(0.9),
@@ -184,7 +184,7 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
     };
     assert_eq!(
         words(&slow.clone().named(&[])),
-        "the admission webhook, which took up to 0.90 s"
+        "an admission webhook (p99 latency 0.90 s)"
     );
     let time = |name, seconds| measure("server_webhook_time", "webhook", name, seconds);
     let calls = measure("server_webhook_calls", "webhook", "slow", 100.0);
@@ -200,8 +200,8 @@ fn the_priority_level_and_the_webhook_that_did_most_are_named() {
     };
     assert_eq!(
         words(&held.named(&webhooks)),
-        "the admission webhook `slow`, which took 500ms on average, while its requests kept seats of the priority \
-         level `b` from others"
+        "the admission webhook `slow` (mean latency 500ms), whose requests held APF seats that other requests in \
+         priority level `b` were waiting for"
     );
 }
 
@@ -215,7 +215,7 @@ fn what_the_server_does_not_show_is_said() {
     let words = blind.cause(&calm()).sentence();
     assert_eq!(
         words,
-        "unknown, as the server does not show its own numbers: the server"
+        "unknown, because server metrics are unavailable: the server"
     );
     let half = Numbers {
         core_wait_p99: None,
@@ -230,7 +230,7 @@ fn what_the_server_does_not_show_is_said() {
     let words = without_etcd.cause(&calm()).sentence();
     assert!(
         words.ends_with(
-            "whether etcd was slow (its `/metrics` have no `etcd_request_duration_seconds`)"
+            "does not report etcd latency (`/metrics` has no `etcd_request_duration_seconds`)"
         ),
         "{words}"
     );

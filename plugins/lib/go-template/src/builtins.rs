@@ -96,7 +96,7 @@ pub(crate) fn call(name: &str, arguments: &[&Value], max_bytes: usize) -> Result
             let text = print_all(&with_no_value(values), max_bytes).map_err(too_long)?;
             Ok(escape_query(&text).into())
         }
-        _ => Err(format!("{name} does not take these arguments")),
+        _ => Err(format!("invalid arguments for {name}")),
     }
 }
 
@@ -220,7 +220,7 @@ fn slice(item: &Value, indexes: &[&Value]) -> Result<Value, String> {
         Value::String(text) => text
             .get(from..to)
             .map(Value::from)
-            .ok_or_else(|| format!("slice {from} {to} cuts a character in two")),
+            .ok_or_else(|| format!("slice {from} {to} splits a multi-byte character")),
         Value::Array(items) => Ok(items.get(from..to).unwrap_or_default().to_vec().into()),
         _ => Ok(Value::Null),
     }

@@ -108,7 +108,10 @@ impl<'t, 'd> Run<'t, 'd> {
     fn step(&mut self, at: usize, steps: u64) -> Result<()> {
         self.steps = self.steps.saturating_add(steps);
         if self.steps > self.options.max_steps {
-            let message = format!("more than {} steps", self.options.max_steps);
+            let message = format!(
+                "rendering exceeds the limit of {} steps",
+                self.options.max_steps
+            );
             return Err(Located::new(at, message));
         }
         Ok(())

@@ -27,7 +27,7 @@ pub(crate) fn number(text: &str) -> Result<Value, String> {
         let value: f64 = text.replace('_', "").parse().map_err(|_| bad())?;
         return Number::from_f64(value)
             .map(Value::Number)
-            .ok_or_else(|| format!("{text} does not fit a float"));
+            .ok_or_else(|| format!("{text} overflows float64"));
     }
     if radix == 16 && lower.contains(['.', 'p']) {
         return Err(format!("hexadecimal floats are not supported: {text}"));
@@ -109,7 +109,7 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             push(&mut bytes, character);
             continue;
         }
-        let escape = rest.next().ok_or("a string ends with \\")?;
+        let escape = rest.next().ok_or("string ends with an unescaped \\")?;
         let plain = match escape {
             'a' => '\x07',
             'b' => '\x08',
@@ -128,19 +128,24 @@ fn unescape(inner: &str, quote: char) -> Result<String, String> {
             }
             '0'..='7' => {
                 let code = digits(&mut rest, 2, 8, escape.to_digit(8).unwrap_or(0))?;
-                bytes.push(u8::try_from(code).map_err(|_| format!("\\{code:o} is above \\377"))?);
+                bytes.push(
+                    u8::try_from(code)
+                        .map_err(|_| format!("octal escape \\{code:o} exceeds \\377"))?,
+                );
                 continue;
             }
             'u' | 'U' => {
                 let length = if escape == 'u' { 4 } else { 8 };
                 let code = digits(&mut rest, length, 16, 0)?;
-                char::from_u32(code).ok_or_else(|| format!("\\{escape}{code:x} is no character"))?
+                char::from_u32(code).ok_or_else(|| {
+                    format!("\\{escape}{code:x} is not a valid Unicode code point")
+                })?
             }
             other => return Err(format!("unknown escape \\{other}")),
         };
         push(&mut bytes, plain);
     }
-    String::from_utf8(bytes).map_err(|_| "a string is not valid UTF-8".to_owned())
+    String::from_utf8(bytes).map_err(|_| "string is not valid UTF-8".to_owned())
 }
 
 /// Reads `count` more digits, and appends them to `value`.
@@ -154,11 +159,11 @@ fn digits(
         let digit = rest
             .next()
             .and_then(|character| character.to_digit(radix))
-            .ok_or("an escape has too few digits")?;
+            .ok_or("escape sequence has too few digits")?;
         value = value
             .checked_mul(radix)
             .and_then(|value| value.checked_add(digit))
-            .ok_or("an escape is too large")?;
+            .ok_or("escape sequence is out of range")?;
     }
     Ok(value)
 }

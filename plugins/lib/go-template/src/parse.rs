@@ -319,7 +319,7 @@ impl<'t> Parser<'t> {
             }
             _ => {
                 let message = format!(
-                    "{{{{{}}}}} may stand at the top of a template only",
+                    "{{{{{}}}}} is only allowed at the top level of a template",
                     word.text
                 );
                 return Err(Located::new(word.at, message));

@@ -59,7 +59,7 @@ pub(crate) fn printf(format: &str, values: &[&Value], max_bytes: usize) -> Resul
             Some('%') => formatter.out.push('%'),
             Some(unsupported @ ('*' | '[')) => {
                 return Err(format!(
-                    "{unsupported:?} in a format is not supported: {format:?}"
+                    "{unsupported:?} in a format string is not supported: {format:?}"
                 ));
             }
             Some(verb) => match values.next() {
@@ -89,7 +89,9 @@ fn digits(rest: &mut std::iter::Peekable<std::str::Chars<'_>>) -> Result<Option<
         rest.next();
         let next = value.unwrap_or(0) * 10 + digit as usize;
         if next > MAX_WIDTH {
-            return Err(format!("a width or precision above {MAX_WIDTH}"));
+            return Err(format!(
+                "width or precision exceeds the limit of {MAX_WIDTH}"
+            ));
         }
         value = Some(next);
     }

@@ -80,7 +80,7 @@ pub(crate) fn order(left: &Value, right: &Value) -> Result<Option<Ordering>, Str
     for value in [left, right] {
         if !matches!(value, Value::Number(_) | Value::String(_)) {
             return Err(format!(
-                "a value of type {} has no order: only numbers and strings have",
+                "cannot order values of type {}: only numbers and strings can be ordered",
                 type_name(value)
             ));
         }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 fn functions(seed: u64) -> Functions {
     let read_file = |path: &str| match path {
         "a.yaml" => Ok("kind: Pod".to_owned()),
-        other => Err(format!("there is no file {other}")),
+        other => Err(format!("file {other} not found")),
     };
     cluster_loader::functions(seed, Arc::new(read_file))
 }
@@ -92,14 +92,14 @@ fn files_come_from_the_caller() {
     );
     assert_eq!(
         render("{{IncludeFile \"b\"}}", &data, &functions).unwrap_err(),
-        "case:1:3: error calling IncludeFile: unable to read file: there is no file b"
+        "case:1:3: error calling IncludeFile: unable to read file: file b not found"
     );
 }
 
 #[test]
 fn lists_are_bounded() {
     let error = render("{{Loop 1e12}}", &json!({}), &functions(1)).unwrap_err();
-    assert!(error.contains("is not within 0 to"), "{error}");
+    assert!(error.contains("must be between 0 and"), "{error}");
     let error = render(
         "{{range 100}}{{len (Loop 4000000)}}{{end}}",
         &json!({}),

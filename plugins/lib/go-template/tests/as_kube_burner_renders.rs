@@ -15,7 +15,7 @@ fn functions() -> Functions {
     };
     let read_file = |path: &str| match path {
         "key.pub" => Ok("ssh-rsa AAAA\n".to_owned()),
-        _ => Err(format!("there is no {path}")),
+        _ => Err(format!("file {path} not found")),
     };
     kube_burner::functions(&outside, Arc::new(read_file))
 }

@@ -71,7 +71,7 @@ fn errors_say_where_and_what() {
         ),
         (
             "{{.n | printf \"%*d\" 3}}",
-            "density.yaml:1:8: error calling printf: '*' in a format is not supported: \"%*d\"",
+            "density.yaml:1:8: error calling printf: '*' in a format string is not supported: \"%*d\"",
         ),
     ] {
         assert_eq!(render(text, &data).unwrap_err(), message);
@@ -156,7 +156,7 @@ fn hostile_templates_end_in_errors() {
         ),
         (
             "{{range 1000000000}}{{end}}".to_owned(),
-            "more than 10000 steps",
+            "exceeds the limit of 10000 steps",
         ),
         (
             "{{define \"a\"}}{{template \"a\"}}{{end}}{{template \"a\"}}".to_owned(),
@@ -177,7 +177,7 @@ fn hostile_templates_end_in_errors() {
         ),
         (
             "{{printf \"%9000000d\" 1}}".to_owned(),
-            "a width or precision above 1000000",
+            "width or precision exceeds the limit of 1000000",
         ),
         (
             "{{$x := \"aaaaaaaaaaaaaaaa\"}}{{range 100}}{{$x = print $x $x}}{{end}}".to_owned(),

@@ -47,7 +47,7 @@ macro_rules! config {
                     (selector, seletor) if selector == seletor => selector,
                     _ => {
                         let message =
-                            "selector and its older spelling seletor are both set, and differ";
+                            "selector and its deprecated alias seletor are set to different values";
                         return Err(Failure::invalid_config("seletor", message));
                     }
                 };
@@ -143,7 +143,7 @@ impl<const STALE: bool> Generator for List<STALE> {
             return Err(Failure::invalid_config("limit", "limit must >= 0"));
         }
         if config.all_pages && STALE {
-            let message = "a stale list has no pages: all objects come in one answer";
+            let message = "allPages is not supported for a stale list, which returns all objects in one response";
             return Err(Failure::invalid_config("allPages", message));
         }
         if config.limit > 0 && STALE {
@@ -156,7 +156,8 @@ impl<const STALE: bool> Generator for List<STALE> {
         if config.limit > 0 {
             query.set("limit", config.limit.to_string());
         } else if config.all_pages {
-            let message = "allPages needs a limit: without one, all objects come in one answer";
+            let message =
+                "allPages requires a limit; without one, all objects are returned in one response";
             return Err(Failure::invalid_config("allPages", message));
         }
         if STALE {

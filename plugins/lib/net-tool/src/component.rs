@@ -50,7 +50,7 @@ fn label((key, value): (String, String)) -> Label {
     Label { key, value }
 }
 
-fn command(command: Command) -> wit::Command {
+fn to_wit_command(command: Command) -> wit::Command {
     wit::Command {
         program: command.program,
         arguments: command.args,
@@ -69,8 +69,8 @@ fn reading(metric: Metric) -> wit::Reading {
 
 fn plan_of(plan: Plan, main_metric: &str) -> wit::Plan {
     wit::Plan {
-        server: command(plan.server),
-        client: command(plan.client),
+        server: to_wit_command(plan.server),
+        client: to_wit_command(plan.client),
         ports: plan
             .ports
             .into_iter()

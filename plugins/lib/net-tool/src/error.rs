@@ -162,7 +162,7 @@ impl ToolError {
             .take(LONGEST_MESSAGE)
             .collect();
         let message = match message.trim() {
-            "" => "the tool gave no reason".to_owned(),
+            "" => "the tool printed no error message".to_owned(),
             message => message.to_owned(),
         };
         Self { class, message }

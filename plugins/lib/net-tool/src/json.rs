@@ -26,7 +26,7 @@ impl Scan<'_> {
         } else {
             ErrorClass::Malformed
         };
-        let message = format!("the JSON is not whole: {}", broken.reason);
+        let message = format!("truncated or invalid JSON: {}", broken.reason);
         Err(ToolError::new(class, message))
     }
 }

@@ -61,7 +61,9 @@ impl Metrics {
     ) -> Result<(), ToolError> {
         let name = name.into();
         if !value.is_finite() || value < 0.0 {
-            return Err(ToolError::malformed(format!("{name} would be {value}")));
+            return Err(ToolError::malformed(format!(
+                "invalid value {value} for {name}"
+            )));
         }
         let labels: Vec<_> = labels
             .iter()
@@ -72,7 +74,9 @@ impl Metrics {
             .iter()
             .any(|other| other.name == name && other.labels == labels)
         {
-            return Err(ToolError::malformed(format!("the output has {name} twice")));
+            return Err(ToolError::malformed(format!(
+                "the output contains {name} more than once"
+            )));
         }
         let unit = Metric::unit_of(&name);
         // Turns -0.0 into 0.0.

@@ -46,12 +46,14 @@ impl Output {
             Exit::Code(_) | Exit::Unknown => {}
         }
         if self.clipped {
-            return Err(ToolError::truncated("only part of the output was kept"));
+            return Err(ToolError::truncated("the output was truncated"));
         }
         if self.stdout.trim().is_empty() && self.stderr.trim().is_empty() {
             let message = match self.exit {
-                Exit::Code(code) => format!("the tool wrote nothing and exited with {code}"),
-                _ => "the tool wrote nothing".to_owned(),
+                Exit::Code(code) => {
+                    format!("the tool produced no output and exited with status {code}")
+                }
+                _ => "the tool produced no output".to_owned(),
             };
             return Err(ToolError::new(ErrorClass::Empty, message));
         }

@@ -50,7 +50,7 @@ impl Port {
         ParamError::within("port", control, 1, u16::MAX)?;
         ParamError::within("dataPort", data, 1, u16::MAX)?;
         if control == data {
-            let message = format!("dataPort must differ from port, which is {data} as well");
+            let message = format!("dataPort must differ from port; both are {data}");
             return Err(ParamError::new("dataPort", message));
         }
         let ports = [(control, Purpose::Control), (data, Purpose::Data)];

@@ -47,8 +47,9 @@ pub fn running_pods(namespace: &str, count: usize, timeout_ns: u64) -> Result<Ve
         }
         if run::now_ns() >= end_ns {
             let (running, seconds) = (pods.len(), timeout_ns / 1_000_000_000);
-            let message =
-                format!("{running} of {count} pods in {namespace} ran within {seconds} s");
+            let message = format!(
+                "timed out after {seconds} s waiting for pods in namespace {namespace}: {running} of {count} running"
+            );
             return Err(Failure::new("timeout", message));
         }
         let what = format!("wait for pods in {namespace}");
@@ -68,7 +69,7 @@ pub fn report_packed(name: &str, own: Label, write: impl FnOnce(&mut dyn Write) 
         }
         _ => {
             let message = format!(
-                "{name} of {} is left out: a report holds 700 packed documents, of 4 MiB each and 64 MiB together",
+                "{name} of {} was omitted: a report holds at most 700 packed documents, up to 4 MiB each and 64 MiB in total",
                 own.value
             );
             findings::warning("not-measured", &message);

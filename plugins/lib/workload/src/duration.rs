@@ -43,7 +43,8 @@ impl<'de> Deserialize<'de> for GoDuration {
             }
 
             fn visit_u64<E: Error>(self, ns: u64) -> Result<GoDuration, E> {
-                let ns = i64::try_from(ns).map_err(|_| E::custom("longer than 292 years"))?;
+                let ns = i64::try_from(ns)
+                    .map_err(|_| E::custom("duration exceeds the limit of 292 years"))?;
                 Ok(GoDuration { ns })
             }
         }

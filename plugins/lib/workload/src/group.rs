@@ -146,7 +146,7 @@ impl Group {
                 format!("{failed} of {} {kind} failed", wanted)
             } else if run::now_ns() >= deadline {
                 format!(
-                    "{running} of {} {kind} ran within {} s",
+                    "only {running} of {} {kind} ran within {} s",
                     wanted,
                     max_wait_ns / 1_000_000_000
                 )
@@ -222,13 +222,16 @@ impl Group {
             let at = |index: usize| object.stamps.get(index).is_some_and(|s| s.received_ns > 0);
             let last = (0..milestones.len()).rev().find(|&index| at(index));
             let last = last.and_then(|index| milestones.get(index));
-            let last = last.map_or("nothing", |milestone| milestone.name.as_str());
+            let last = last.map_or("none", |milestone| milestone.name.as_str());
             (!at(running)).then(|| format!("{} ({last})", object.name))
         };
         let named = crate::tracked::objects(&self.tracker).filter_map(describe);
         let named: Vec<String> = named.take(MAX_NAMED).collect();
         if !named.is_empty() {
-            let mut message = format!("not running, and how far they came: {}", named.join(", "));
+            let mut message = format!(
+                "objects not running (last milestone in parentheses): {}",
+                named.join(", ")
+            );
             if let Some(reason) = self.reason() {
                 message.push_str("; ");
                 message.push_str(&reason);
@@ -265,14 +268,14 @@ impl Group {
         max_wait_ns: u64,
         problems: &mut Problems,
     ) -> Result<(), Failure> {
-        run::progress("wait for objects to go", 0, self.created);
+        run::progress("wait for objects to be deleted", 0, self.created);
         let left_ms = ms(deadline.saturating_sub(run::now_ns()));
         match crate::meanwhile::wait(&self.tracker, "present", 0, left_ms) {
             Err(failure) if failure.code == "timeout" => {
                 problems.add(
                     "deletion-timeout",
                     format!(
-                        "{} {} are still there after {} s",
+                        "{} {} not deleted after {} s",
                         self.tracker.counts().present,
                         self.kind.kind,
                         max_wait_ns / 1_000_000_000
@@ -367,14 +370,14 @@ fn follow(options: &GroupOptions<'_>) -> Result<(Tracker, String), Failure> {
         Ok(tracker) => Ok((tracker, options.namespace.to_owned())),
         Err(failure) if failure.code == "no-such-kind" => Err(failure.hint(
             "next",
-            "install what defines the kind (for KubeVirt its operator), or try --sim kubevirt=true",
+            "install the CRD for this kind (for KubeVirt, its operator), or try --sim kubevirt=true",
         )),
         // Only the host knows which kinds are cluster-scoped: it rejects a namespaced watch for them.
         Err(refused) if refused.code == "invalid" => match start("") {
             Ok(tracker) => Ok((tracker, String::new())),
             Err(failure) if failure.code == "denied" => {
                 let next = format!(
-                    "{}; outside of namespaces list, watch, create and deletecollection need a grant, and delete for a steady state",
+                    "{}; cluster-scoped objects need a grant for list, watch, create and deletecollection, plus delete for a steady state",
                     failure.message
                 );
                 Err(refused.hint("next", next))

@@ -66,7 +66,7 @@ pub fn only(text: &str) -> Result<Value, String> {
             Ok(only)
         }
         _ => Err(format!(
-            "renders to {count} documents: a template makes one object, so write an entry in objects for each"
+            "renders to {count} documents, but a template must produce one object; add an entry to objects for each document"
         )),
     }
 }
@@ -89,7 +89,7 @@ pub fn check(object: &Value) -> Result<(), String> {
     let has = |key: &str| metadata.is_some_and(|metadata| is_text(metadata.get(key)));
     if !has("name") && !has("generateName") {
         return Err(
-            "renders to an object without metadata.name (a text) and without generateName"
+            "renders to an object without metadata.name (a string) or metadata.generateName"
                 .to_owned(),
         );
     }

@@ -9,7 +9,7 @@ pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure>
     cluster::create_namespace(name, labels).map_err(|failure| {
         if failure.code == "already-exists" {
             let message = format!(
-                "namespace {name} is there already and not this run's: delete it, or change {rename}"
+                "namespace {name} already exists and does not belong to this run; delete it, or change {rename}"
             );
             return Failure::new("already-exists", message);
         }
@@ -20,7 +20,7 @@ pub fn create(name: &str, labels: &[Label], rename: &str) -> Result<(), Failure>
 /// Waits until deleted namespaces are gone. Namespaces that remain at the deadline are added to `problems`; they do not
 /// cause an error.
 pub fn wait_gone(names: &[String], deadline: u64, problems: &mut Problems) -> Result<(), Failure> {
-    run::progress("wait for namespaces to go", 0, names.len() as u64);
+    run::progress("wait for namespaces to be deleted", 0, names.len() as u64);
     let left_ms = ms(deadline.saturating_sub(run::now_ns()));
     match cluster::wait_namespaces_gone(names, left_ms) {
         Err(failure) if failure.code == "timeout" => {

@@ -101,13 +101,17 @@ impl Check {
         let op = Op::ALL.into_iter().find(|op| op.name() == check.op);
         let Some(op) = op else {
             let known: Vec<_> = Op::ALL.iter().map(|op| op.name()).collect();
-            let message = format!("{:?} is none of {}", check.op, known.join(", "));
+            let message = format!(
+                "unknown operator {:?}; expected one of {}",
+                check.op,
+                known.join(", ")
+            );
             return Err(invalid(format!("{key}.op"), message));
         };
         check_path(&check.path).map_err(|reason| invalid(format!("{key}.path"), reason))?;
         let wrong = match (op, &check.value) {
             (Op::Exists | Op::Absent, None) | (Op::Equals | Op::NotEquals, Some(_)) => None,
-            (Op::Exists | Op::Absent, Some(_)) => Some("must be left out".to_owned()),
+            (Op::Exists | Op::Absent, Some(_)) => Some("must be omitted".to_owned()),
             (Op::OneOf, Some(Value::Array(values))) if !values.is_empty() => None,
             (Op::OneOf, _) => Some("must be a list of values".to_owned()),
             (Op::AtLeast | Op::AtMost, Some(Value::Number(_))) => None,
@@ -163,7 +167,7 @@ impl Check {
 fn check_path(path: &str) -> Result<(), String> {
     if !path.starts_with('/') {
         return Err(format!(
-            "{path:?} is not a path: it begins with /, as /status/phase"
+            "{path:?} is not a path: it must start with /, as in /status/phase"
         ));
     }
     // A value in brackets may contain slashes.
@@ -171,13 +175,15 @@ fn check_path(path: &str) -> Result<(), String> {
     while let Some(step) = rest.strip_prefix('/') {
         if let Some(inner) = step.strip_prefix('[') {
             let Some((pick, after)) = inner.split_once(']') else {
-                return Err(format!("{path:?}: ] is missing"));
+                return Err(format!("{path:?}: missing ]"));
             };
             if pick.split_once('=').is_none_or(|(key, _)| key.is_empty()) {
-                return Err(format!("{path:?}: a step in brackets is [key=value]"));
+                return Err(format!(
+                    "{path:?}: a list selector must have the form [key=value]"
+                ));
             }
             if !after.is_empty() && !after.starts_with('/') {
-                return Err(format!("{path:?}: / is missing after ]"));
+                return Err(format!("{path:?}: expected / after ]"));
             }
             rest = after;
         } else {

@@ -52,13 +52,15 @@ impl Tool for FortioHttp {
         let printable = path.bytes().all(|byte| byte.is_ascii_graphic());
         if !path.starts_with('/') || !printable || path.len() > 1_024 {
             let message = format!(
-                "path is `{path}`; it must begin with / and have no blanks, such as `/echo?size=1024`"
+                "path is `{path}`; it must start with / and contain no spaces, such as `/echo?size=1024`"
             );
             return Err(ParamError::new("path", message));
         }
         let load = params.load(answer_bytes(path));
         if load.answer_bytes > MAX_PAYLOAD_BYTES {
-            let message = format!("path asks for an answer of more than {MAX_PAYLOAD_BYTES} bytes");
+            let message = format!(
+                "path requests a response that exceeds the limit of {MAX_PAYLOAD_BYTES} bytes"
+            );
             return Err(ParamError::new("path", message));
         }
         let mut extra = Vec::new();

@@ -86,15 +86,23 @@ pub(crate) fn result(found: &Scan<'_>) -> Result<Option<Run>, ToolError> {
     let (run_type, object) = match results.as_slice() {
         [] => return Ok(None),
         [(run_type, object)] => (run_type.as_str(), object),
-        _ => return Err(ToolError::malformed("more than one result")),
+        _ => {
+            return Err(ToolError::malformed(
+                "the output contains more than one result",
+            ));
+        }
     };
     let kind = match run_type {
         "TCP" => Kind::Tcp,
         "HTTP" => Kind::Http,
-        other => return Err(ToolError::malformed(format!("a run over {other}"))),
+        other => {
+            return Err(ToolError::malformed(format!(
+                "unsupported run type {other}"
+            )));
+        }
     };
     let document: Document = serde_json::from_str(object)
-        .map_err(|error| ToolError::malformed(format!("not fortio's result: {error}")))?;
+        .map_err(|error| ToolError::malformed(format!("invalid fortio result: {error}")))?;
     document.run(kind).map(Some)
 }
 

@@ -41,7 +41,7 @@ fn parse(output: &Output, kind: Kind) -> Result<Vec<Metric>, ToolError> {
         },
     };
     if run.kind != kind {
-        let message = format!("a run over {:?} instead of {kind:?}", run.kind);
+        let message = format!("the run used {:?} instead of {kind:?}", run.kind);
         return Err(ToolError::malformed(message.to_lowercase()));
     }
     let metrics = run.metrics(output)?;
@@ -58,7 +58,7 @@ fn text_result(output: &Output) -> Result<run::Run, ToolError> {
     if asked {
         let first = output.lines().find(|line| !line.trim().is_empty());
         let message = format!(
-            "JSON was asked for and is not there: {}",
+            "expected JSON output, but found: {}",
             first.unwrap_or_default()
         );
         return Err(ToolError::malformed(message));

@@ -32,7 +32,7 @@ pub(crate) fn cut_payload(output: &Output) -> Option<ToolError> {
         let (asked, rest) = sizes.split_once(" greater than max size ")?;
         let (most, _) = rest.split_once(',')?;
         let message = format!(
-            "fortio cut the payload of {asked} bytes to {most}: raise -maxpayloadsizekb for client and server"
+            "fortio truncated the payload from {asked} to {most} bytes; raise -maxpayloadsizekb for client and server"
         );
         Some(ToolError::new(ErrorClass::Usage, message))
     })

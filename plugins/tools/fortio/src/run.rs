@@ -65,12 +65,14 @@ impl Run {
             metrics.add(format!("latency_{name}_seconds"), seconds)?;
         }
         if self.percentiles.len() > MOST_PERCENTILES {
-            let message = format!("{} percentiles", self.percentiles.len());
+            let message = format!("too many percentiles: {}", self.percentiles.len());
             return Err(ToolError::malformed(message));
         }
         for &(percent, seconds) in &self.percentiles {
             if !(percent > 0.0 && percent <= 100.0) {
-                return Err(ToolError::malformed(format!("percentile {percent}")));
+                return Err(ToolError::malformed(format!(
+                    "invalid percentile {percent}"
+                )));
             }
             let name = percent.to_string().replace('.', "_");
             metrics.add(format!("latency_p{name}_seconds"), seconds)?;
@@ -91,9 +93,9 @@ impl Run {
             let good = match self.kind {
                 Kind::Tcp => ending == "OK",
                 Kind::Http => {
-                    let status: i64 = ending
-                        .parse()
-                        .map_err(|_| ToolError::malformed(format!("`{ending}` is no status")))?;
+                    let status: i64 = ending.parse().map_err(|_| {
+                        ToolError::malformed(format!("invalid HTTP status `{ending}`"))
+                    })?;
                     // fortio also counts 418 as a success.
                     (200..300).contains(&status) || status == 418
                 }
@@ -108,20 +110,23 @@ impl Run {
     /// Checks that the counts and latencies are consistent with each other, which detects most corrupted digits.
     fn check_numbers(&self) -> Result<(), ToolError> {
         if self.calls == 0 {
-            return Err(ToolError::no_data("0 calls"));
+            return Err(ToolError::no_data("the run made 0 calls"));
         }
         let endings = self
             .endings
             .iter()
             .try_fold(0_u64, |sum, (_, calls)| sum.checked_add(*calls));
         if endings != Some(self.calls) {
-            let message = format!("{} calls, but not as many endings", self.calls);
+            let message = format!(
+                "the return code counts do not add up to the number of calls ({})",
+                self.calls
+            );
             return Err(ToolError::malformed(message));
         }
         let rate = number(self.calls) / self.duration_seconds;
         if !rate.is_finite() || (rate - self.calls_per_second).abs() > rate * 0.01 {
             let message = format!(
-                "{} calls in {} s are not {} a second",
+                "{} calls in {} s do not match the reported rate of {} req/s",
                 self.calls, self.duration_seconds, self.calls_per_second
             );
             return Err(ToolError::malformed(message));
@@ -130,7 +135,9 @@ impl Run {
         let ordered = self.min_seconds <= self.mean_seconds * 1.01
             && self.mean_seconds <= self.max_seconds * 1.01;
         if !ordered {
-            return Err(ToolError::malformed("the mean is not between min and max"));
+            return Err(ToolError::malformed(
+                "the mean latency is not between the minimum and the maximum",
+            ));
         }
         Ok(())
     }
@@ -139,10 +146,13 @@ impl Run {
         let message = match &self.asked {
             Asked::Interrupted(words) => words.clone(),
             Asked::Seconds(asked) if self.duration_seconds < asked * WHOLE_RUN => {
-                format!("the run took {}s of {asked}s", self.duration_seconds)
+                format!(
+                    "the run stopped after {}s of {asked}s",
+                    self.duration_seconds
+                )
             }
             Asked::Calls(asked) if self.calls < *asked => {
-                format!("{} calls of {asked}", self.calls)
+                format!("the run stopped after {} of {asked} calls", self.calls)
             }
             Asked::Seconds(_) | Asked::Calls(_) | Asked::Unknown => return Ok(()),
         };
@@ -177,9 +187,10 @@ impl Run {
         if errors == self.calls {
             return Err(match reason {
                 Some(reason) => reason,
-                None => {
-                    ToolError::no_data(format!("`{ending}` for {calls} of {} calls", self.calls))
-                }
+                None => ToolError::no_data(format!(
+                    "all calls failed; {calls} of {} returned `{ending}`",
+                    self.calls
+                )),
             });
         }
         match reason {

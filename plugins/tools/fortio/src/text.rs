@@ -75,7 +75,7 @@ pub(crate) fn result(output: &Output) -> Result<Run, ToolError> {
     }
     if !known {
         let first = output.lines().find(|line| !line.trim().is_empty());
-        let message = format!("not fortio's: {}", first.unwrap_or_default());
+        let message = format!("not fortio output: {}", first.unwrap_or_default());
         return Err(ToolError::malformed(message));
     }
     found.run()
@@ -86,7 +86,7 @@ impl Found<'_> {
         // The last line repeats the number of calls. If it is missing, the output was truncated.
         let all_done = self
             .all_done
-            .ok_or_else(|| ToolError::truncated("the text ends before its last line"))?;
+            .ok_or_else(|| ToolError::truncated("the output ends before the `All done` line"))?;
         let ended = match self.ended {
             None if !self.has_start => ended_quietly(all_done, self.asked_seconds)?,
             ended => ended,
@@ -94,10 +94,14 @@ impl Found<'_> {
         let (Some((duration_seconds, calls, calls_per_second)), Some((timed, times)), Some(kind)) =
             (ended, self.times, self.kind)
         else {
-            return Err(ToolError::malformed("part of the text is missing"));
+            return Err(ToolError::malformed(
+                "the output lacks the duration, the latencies or the return codes",
+            ));
         };
         if timed != calls || first_count(all_done) != Some(calls) {
-            return Err(ToolError::malformed("counts of calls differ"));
+            return Err(ToolError::malformed(
+                "the output contains inconsistent call counts",
+            ));
         }
         let [mean_seconds, stddev_seconds, min_seconds, max_seconds] = times;
         Ok(Run {
@@ -121,13 +125,15 @@ impl Found<'_> {
 
 fn once<T>(found: &Option<T>) -> Result<(), ToolError> {
     if found.is_some() {
-        return Err(ToolError::malformed("more than one result"));
+        return Err(ToolError::malformed(
+            "the output contains more than one result",
+        ));
     }
     Ok(())
 }
 
 fn wrong(line: &str) -> ToolError {
-    ToolError::malformed(format!("not as fortio writes it: {line}"))
+    ToolError::malformed(format!("cannot parse fortio output line: {line}"))
 }
 
 fn first_count(text: &str) -> Option<u64> {
@@ -159,7 +165,7 @@ fn ended_quietly(
     };
     if rate < LEAST_QUIET_RATE {
         let message = format!(
-            "with -quiet the text has no duration, and {rate:.1} qps is too coarse to calculate it: leave out -quiet, or add `-json -`"
+            "with -quiet the output has no duration, and {rate:.1} qps is too imprecise to derive it; remove -quiet or add `-json -`"
         );
         return Err(ToolError::new(ErrorClass::Usage, message));
     }

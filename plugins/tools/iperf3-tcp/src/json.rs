@@ -41,7 +41,7 @@ pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
             continue;
         }
         let document: Document = serde_json::from_str(object)
-            .map_err(|error| ToolError::malformed(format!("not iperf3's JSON: {error}")))?;
+            .map_err(|error| ToolError::malformed(format!("invalid iperf3 JSON: {error}")))?;
         if let Some(words) = &document.error {
             return Err(said(words));
         }
@@ -56,12 +56,14 @@ pub(crate) fn find(text: &str) -> Result<Option<Vec<Metric>>, ToolError> {
         [] => Ok(None),
         [document] => {
             let (Some(start), Some(end)) = (&document.start, &document.end) else {
-                let message = "not a result of iperf3: `start` or `end` is missing";
+                let message = "not an iperf3 result: `start` or `end` is missing";
                 return Err(ToolError::malformed(message));
             };
             metrics(start, end).map(Some)
         }
-        _ => Err(ToolError::malformed("more than one result")),
+        _ => Err(ToolError::malformed(
+            "the output contains more than one result",
+        )),
     }
 }
 
@@ -69,21 +71,23 @@ fn stream(events: &[Event<'_>]) -> Result<Vec<Metric>, ToolError> {
     let of_kind = |kind: &'static str| events.iter().filter(move |event| event.event == kind);
     if let Some(error) = of_kind("error").next() {
         let words: String = serde_json::from_str(error.data.get())
-            .map_err(|error| ToolError::malformed(format!("event `error`: {error}")))?;
+            .map_err(|error| ToolError::malformed(format!("invalid `error` event: {error}")))?;
         return Err(said(&words));
     }
     let one = |kind: &'static str| {
         let mut found = of_kind(kind);
         match (found.next(), found.next()) {
             (Some(event), None) => Ok(event.data.get()),
-            (None, _) => Err(ToolError::truncated(format!("no event `{kind}`"))),
+            (None, _) => Err(ToolError::truncated(format!(
+                "the `{kind}` event is missing"
+            ))),
             (Some(_), Some(_)) => {
-                let message = format!("more than one event `{kind}`");
+                let message = format!("the output contains more than one `{kind}` event");
                 Err(ToolError::malformed(message))
             }
         }
     };
-    let reason = |error: serde_json::Error| ToolError::malformed(format!("event: {error}"));
+    let reason = |error: serde_json::Error| ToolError::malformed(format!("invalid event: {error}"));
     let start: Start = serde_json::from_str(one("start")?).map_err(reason)?;
     let end: End = serde_json::from_str(one("end")?).map_err(reason)?;
     metrics(&start, &end)

@@ -116,7 +116,7 @@ pub(crate) fn metrics(start: &Start, end: &End) -> Result<Vec<Metric>, ToolError
         (None, Some(sum)) => {
             return sum_alone(metrics, sum, end.sum_bidir_reverse.as_ref(), asked_seconds);
         }
-        (None, None) => return Err(ToolError::no_data("iperf3 reports no totals")),
+        (None, None) => return Err(ToolError::no_data("iperf3 reported no totals")),
     };
     received.check("sum_received", ROUNDED)?;
     whole(received, asked_seconds)?;
@@ -158,7 +158,9 @@ fn reverse(metrics: &mut Metrics, end: &End) -> Result<(), ToolError> {
     };
     received.check("sum_received_bidir_reverse", ROUNDED)?;
     if received.bytes == 0.0 {
-        return Err(ToolError::no_data("0 bytes received in reverse"));
+        return Err(ToolError::no_data(
+            "0 bytes received in the reverse direction",
+        ));
     }
     metrics.add(
         "reverse_bandwidth_bits_per_second",
@@ -228,7 +230,7 @@ fn sum_alone(
 fn whole(sum: &Sum, asked_seconds: Option<f64>) -> Result<(), ToolError> {
     match asked_seconds {
         Some(asked) if sum.seconds < asked * WHOLE_RUN => {
-            let message = format!("the run took {} of {asked} s", sum.seconds);
+            let message = format!("the run stopped after {} of {asked} s", sum.seconds);
             Err(ToolError::new(ErrorClass::Interrupted, message))
         }
         _ => Ok(()),
@@ -259,7 +261,7 @@ impl Sum {
             return Ok(());
         }
         Err(ToolError::malformed(format!(
-            "{name}: {} bytes in {} s are not {} bit/s",
+            "{name}: {} bytes in {} s do not match the reported rate of {} bit/s",
             self.bytes, self.seconds, self.bits_per_second
         )))
     }
@@ -269,7 +271,7 @@ impl Sum {
     fn arrived(&self) -> Result<f64, ToolError> {
         self.check("sum", OTHER_TIME)?;
         let (Some(lost), Some(packets)) = (known(self.lost_packets), self.packets) else {
-            return Err(ToolError::no_data("iperf3 reports nothing received"));
+            return Err(ToolError::no_data("iperf3 reported no received datagrams"));
         };
         if packets <= 0.0 || lost >= packets {
             return Err(ToolError::no_data("0 datagrams received"));

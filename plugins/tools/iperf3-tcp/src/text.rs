@@ -28,7 +28,9 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             line.ends_with("iperf Done."),
         );
         if begins && known || ends && done {
-            return Err(ToolError::malformed("more than one result"));
+            return Err(ToolError::malformed(
+                "the output contains more than one result",
+            ));
         }
         known |= begins;
         done |= ends;
@@ -38,13 +40,15 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
             continue;
         }
         if line.contains("Server listening on") {
-            return Err(ToolError::malformed("this is the output of a server"));
+            return Err(ToolError::malformed(
+                "expected client output, but found server output",
+            ));
         }
         if known && (line.ends_with("sender") || line.ends_with("receiver")) {
             let mut starts = line.match_indices('[').take(MOST_BRACKETS);
             let row = starts.find_map(|(at, _)| row(line.get(at..)?));
             rows.push(row.ok_or_else(|| {
-                ToolError::malformed(format!("not a row of totals: {}", line.trim()))
+                ToolError::malformed(format!("cannot parse summary row: {}", line.trim()))
             })?);
         }
     }
@@ -53,13 +57,13 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
         if text.trim_start().starts_with("Usage:") {
             return Err(ToolError::said(first));
         }
-        return Err(ToolError::malformed(format!("not iperf3's: {first}")));
+        return Err(ToolError::malformed(format!("not iperf3 output: {first}")));
     }
     if !done {
         return Err(ToolError::truncated("the last line is not `iperf Done.`"));
     }
     let received = total(&rows, false, false)?
-        .ok_or_else(|| ToolError::malformed("no row of totals says `receiver`"))?;
+        .ok_or_else(|| ToolError::malformed("the output has no `receiver` summary row"))?;
     if received.bits_per_second == 0.0 {
         return Err(ToolError::no_data("0 bytes received"));
     }
@@ -72,7 +76,9 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Metric>, ToolError> {
     }
     if let Some(received) = total(&rows, true, false)? {
         if received.bits_per_second == 0.0 {
-            return Err(ToolError::no_data("0 bytes received in reverse"));
+            return Err(ToolError::no_data(
+                "0 bytes received in the reverse direction",
+            ));
         }
         metrics.add(
             "reverse_bandwidth_bits_per_second",
@@ -101,9 +107,7 @@ fn total<'a, 'b>(
         ([sum], [_, _, ..]) => Ok(Some(sum)),
         ([], []) => Ok(None),
         ([], [row]) => Ok(Some(row)),
-        _ => Err(ToolError::malformed(
-            "the rows of totals contradict one another",
-        )),
+        _ => Err(ToolError::malformed("the summary rows are inconsistent")),
     }
 }
 
@@ -184,7 +188,7 @@ impl Row<'_> {
         let [jitter_ms, "ms", counts, _percent] = self.rest.as_slice() else {
             return Ok(());
         };
-        let wrong = || ToolError::malformed("not a row of datagrams");
+        let wrong = || ToolError::malformed("cannot parse the UDP columns of the summary row");
         let (lost, packets) = counts.split_once('/').ok_or_else(wrong)?;
         let jitter_ms = decimal(jitter_ms).ok_or_else(wrong)?;
         let lost = decimal(lost).ok_or_else(wrong)?;

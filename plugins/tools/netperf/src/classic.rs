@@ -41,7 +41,9 @@ pub(crate) fn read(
         return Ok(None);
     };
     if results.next().is_some() {
-        return Err(ToolError::malformed("more than one result"));
+        return Err(ToolError::malformed(
+            "the output contains more than one result",
+        ));
     }
     let mut fields = Fields::default();
     fields.classic = true;
@@ -49,7 +51,9 @@ pub(crate) fn read(
         (Kind::RequestResponse, [_, _, _, _, elapsed, rate, cpu @ ..]) => {
             // A second row has the peer's socket sizes. If it is missing, the first row may be truncated.
             if rows.get(place + 1).is_none_or(|next| next.len() != 2) {
-                return Err(ToolError::truncated("the second row is missing"));
+                return Err(ToolError::truncated(
+                    "the second row of the result table is missing",
+                ));
             }
             fields.insert("ELAPSED_TIME", elapsed)?;
             fields.insert("TRANSACTION_RATE", rate)?;
@@ -70,7 +74,9 @@ pub(crate) fn read(
             if let Some(unit) = unit {
                 fields.insert("THROUGHPUT_UNITS", unit)?;
             } else if banner.is_some() {
-                return Err(ToolError::malformed("the titles do not say the unit"));
+                return Err(ToolError::malformed(
+                    "the table headers do not specify the throughput unit",
+                ));
             }
             if banner.is_some_and(|banner| banner.contains("MAERTS")) {
                 fields.insert("DIRECTION", "Receive")?;

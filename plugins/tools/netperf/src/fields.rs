@@ -26,7 +26,9 @@ impl Fields {
     pub(crate) fn insert(&mut self, selector: &str, value: &str) -> Result<(), ToolError> {
         let old = self.values.insert(selector.to_owned(), value.to_owned());
         if old.is_some() {
-            return Err(ToolError::malformed(format!("{selector} is there twice")));
+            return Err(ToolError::malformed(format!(
+                "{selector} appears more than once"
+            )));
         }
         Ok(())
     }
@@ -45,7 +47,9 @@ impl Fields {
             (None, Some(value)) => Ok(Some(value)),
             (Some(_), Some(1.0)) => Ok(None),
             _ if unsigned.unwrap_or(text) == "nan" => Ok(None),
-            _ => Err(ToolError::malformed(format!("{selector} is `{text}`"))),
+            _ => Err(ToolError::malformed(format!(
+                "invalid value `{text}` for {selector}"
+            ))),
         }
     }
 }
@@ -66,11 +70,11 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
     } else if let Some(fields) = titled::read(text, selectors.as_ref())? {
         fields
     } else if banner.is_some() || text.lines().any(is_numbers) {
-        return Err(ToolError::truncated("the result is missing"));
+        return Err(ToolError::truncated("the output contains no result"));
     } else {
         let first = output.lines().find(|line| !line.trim().is_empty());
         let first = first.unwrap_or_default();
-        return Err(ToolError::malformed(format!("not netperf's: {first}")));
+        return Err(ToolError::malformed(format!("not netperf output: {first}")));
     };
     let last_selector = selectors.as_ref().and_then(|(_, names)| names.last());
     let last_selector = last_selector.map(String::as_str);
@@ -78,7 +82,7 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
     let has_end = !has_keys || selectors.is_some() || fields.text("ELAPSED_TIME").is_some();
     let is_all = text.ends_with('\n') || has_end && is_whole(text, kind, has_keys, last_selector);
     if !is_all {
-        return Err(ToolError::truncated("the last line has no end"));
+        return Err(ToolError::truncated("the last line is incomplete"));
     }
     if let Some((layout, selectors)) = &selectors
         && (*layout == Layout::KeyValue) == has_keys
@@ -88,7 +92,7 @@ pub(crate) fn read(output: &Output, kind: Kind, args: &Args) -> Result<Fields, T
     match fields.text("PROTOCOL") {
         None | Some("TCP") => {}
         Some(other) => {
-            let message = format!("the protocol is {other}, not TCP");
+            let message = format!("expected protocol TCP, but found {other}");
             return Err(ToolError::malformed(message));
         }
     }
@@ -136,7 +140,7 @@ pub(crate) fn whole_run(fields: &Fields, args: &Args) -> Result<(), ToolError> {
     if let (Some(elapsed), Some(asked)) = (elapsed, args.seconds())
         && elapsed < asked * 0.9
     {
-        let message = format!("the run took {elapsed} of {asked} s");
+        let message = format!("the run stopped after {elapsed} of {asked} s");
         return Err(ToolError::new(ErrorClass::Interrupted, message));
     }
     Ok(())
@@ -193,7 +197,7 @@ fn complete(fields: &Fields, selectors: &[String]) -> Result<(), ToolError> {
     let mut needed = needed.chain(last_of_all.into_iter().filter(|_| all));
     match needed.find(|name| fields.text(name).is_none()) {
         Some(missing) => {
-            let message = format!("{missing}, which was asked for, is missing");
+            let message = format!("the requested value {missing} is missing");
             Err(ToolError::truncated(message))
         }
         None => Ok(()),
@@ -206,7 +210,9 @@ fn one_banner(text: &str, kind: Kind) -> Result<Option<&str>, ToolError> {
         return Ok(None);
     };
     if banners.next().is_some() {
-        return Err(ToolError::malformed("more than one result"));
+        return Err(ToolError::malformed(
+            "the output contains more than one result",
+        ));
     }
     let test = banner.split(" from ").next().unwrap_or_default();
     let upper = test.to_uppercase();
@@ -217,5 +223,7 @@ fn one_banner(text: &str, kind: Kind) -> Result<Option<&str>, ToolError> {
     if fits {
         return Ok(Some(banner));
     }
-    Err(ToolError::malformed(format!("another test: {test}")))
+    Err(ToolError::malformed(format!(
+        "unexpected test type: {test}"
+    )))
 }

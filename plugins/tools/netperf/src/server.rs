@@ -36,6 +36,6 @@ pub(crate) fn plan(
         time_limit_seconds: duration_seconds + CONNECT_SECONDS + MARGIN_SECONDS,
         // netserver starts a process for each client, but there is only one data port.
         one_client_at_a_time: true,
-        mesh: Mesh::Refused("netperf opens data connections beside its control connection"),
+        mesh: Mesh::Refused("netperf opens data connections in addition to its control connection"),
     })
 }

@@ -121,7 +121,7 @@ impl Tool for TcpStream {
         let throughput = match fields.number("THROUGHPUT")? {
             Some(throughput) if throughput > 0.0 => throughput,
             Some(_) => return Err(ToolError::no_data("the throughput is 0")),
-            None => return Err(ToolError::malformed("no throughput")),
+            None => return Err(ToolError::malformed("the output contains no throughput")),
         };
         let bits = bits_of_unit(&fields, &args)?;
         whole_run(&fields, &args)?;
@@ -171,7 +171,11 @@ fn bits_of_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
             "K" => 8.0 * 1_024.0,
             "M" => 8.0 * 1_048_576.0,
             "G" => 8.0 * 1_073_741_824.0,
-            _ => return Err(ToolError::malformed(format!("`{letter}` is no unit of -f"))),
+            _ => {
+                return Err(ToolError::malformed(format!(
+                    "unknown unit `{letter}` for -f"
+                )));
+            }
         };
         return Ok(bits);
     };
@@ -188,7 +192,7 @@ fn bits_of_unit(fields: &Fields, args: &Args) -> Result<f64, ToolError> {
         Some("MBytes") => 8.0 * 1_048_576.0,
         Some("GBytes") => 8.0 * 1_073_741_824.0,
         _ => {
-            let message = format!("`{unit}` is no unit of bandwidth");
+            let message = format!("unknown bandwidth unit `{unit}`");
             return Err(ToolError::malformed(message));
         }
     };

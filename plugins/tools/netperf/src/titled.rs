@@ -67,14 +67,18 @@ pub(crate) fn read(
         [titles] if titles.contains(',') => {
             let (titles, values) = (cells(titles), cells(row));
             if titles.len() != values.len() {
-                let message = format!("{} titles, {} values", titles.len(), values.len());
+                let message = format!(
+                    "header count {} does not match value count {}",
+                    titles.len(),
+                    values.len()
+                );
                 return Err(ToolError::malformed(message));
             }
             let titles = titles.into_iter().map(str::to_owned);
             titles.zip(values).collect()
         }
         titles if titles.len() > MOST_TITLE_LINES => {
-            return Err(ToolError::malformed("too many lines of titles"));
+            return Err(ToolError::malformed("too many header lines"));
         }
         titles => columns(titles, row),
     };
@@ -89,7 +93,11 @@ pub(crate) fn read(
 
 fn by_order(names: &[String], values: &[&str]) -> Result<Fields, ToolError> {
     if names.len() != values.len() {
-        let message = format!("{} names asked for, {} values", names.len(), values.len());
+        let message = format!(
+            "selector count {} does not match value count {}",
+            names.len(),
+            values.len()
+        );
         return Err(ToolError::malformed(message));
     }
     let mut fields = Fields::default();

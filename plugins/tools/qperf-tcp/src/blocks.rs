@@ -30,7 +30,7 @@ impl Block<'_> {
             return Ok(None);
         };
         unit(text).map(Some).ok_or_else(|| {
-            ToolError::malformed(format!("{}: `{text}` is no value of {name}", self.test))
+            ToolError::malformed(format!("{}: invalid value `{text}` for {name}", self.test))
         })
     }
 }
@@ -53,13 +53,13 @@ pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
             has_none || units.any(|unit| unit(value).is_some())
         });
     if !is_whole && !output.stdout.ends_with('\n') {
-        return Err(ToolError::truncated("the last line has no end"));
+        return Err(ToolError::truncated("the last line is incomplete"));
     }
     let mut blocks: Vec<Block<'_>> = Vec::new();
     for line in text.lines() {
         if blocks.len() > MOST_TESTS {
             return Err(ToolError::malformed(format!(
-                "more than {MOST_TESTS} tests"
+                "the output contains more than {MOST_TESTS} tests"
             )));
         }
         if let Some(test) = test_name(line) {
@@ -69,14 +69,16 @@ pub(crate) fn blocks(output: &Output) -> Result<Vec<Block<'_>>, ToolError> {
             });
         } else if let Some((name, value)) = row(line) {
             let Some(block) = blocks.last_mut() else {
-                return Err(ToolError::malformed(format!("not under a test: {line}")));
+                return Err(ToolError::malformed(format!(
+                    "row outside a test block: {line}"
+                )));
             };
             if block.rows.insert(name, value).is_some() {
-                let message = format!("{}: {name} is there twice", block.test);
+                let message = format!("{}: {name} appears more than once", block.test);
                 return Err(ToolError::malformed(message));
             }
         } else {
-            return Err(ToolError::malformed(format!("not qperf's: {line}")));
+            return Err(ToolError::malformed(format!("not qperf output: {line}")));
         }
     }
     Ok(blocks)

@@ -46,7 +46,7 @@ impl Tool for QperfTcp {
         for asked in ["tcp_bw", "tcp_lat"] {
             let found = blocks.iter().any(|block| block.test == asked);
             if !found && output.args.iter().any(|arg| arg == asked) {
-                let message = format!("there is no result of {asked}, which was asked for");
+                let message = format!("the result of the requested test {asked} is missing");
                 return Err(ToolError::truncated(message));
             }
         }
@@ -55,8 +55,10 @@ impl Tool for QperfTcp {
             let tests = strangers.join(", ");
             return Err(match strangers.as_slice() {
                 // `conf` prints settings and `quit` stops the server.
-                ["conf" | "quit", ..] => ToolError::no_data(format!("{tests} measures nothing")),
-                _ => ToolError::malformed(format!("{tests}: neither tcp_bw nor tcp_lat")),
+                ["conf" | "quit", ..] => {
+                    ToolError::no_data(format!("{tests} produces no measurements"))
+                }
+                _ => ToolError::malformed(format!("expected tcp_bw or tcp_lat, but found {tests}")),
             });
         }
         output.check_exit_code()?;
@@ -155,7 +157,7 @@ fn main(
             Err(ToolError::no_data(format!("{}: no result", block.test)))
         }
         None => Err(ToolError::truncated(format!(
-            "{}: no row `{row}`",
+            "{}: the row `{row}` is missing",
             block.test
         ))),
     }
@@ -170,7 +172,7 @@ fn loop_label(block: &Block<'_>, repeated: bool) -> Result<Option<String>, ToolE
     let size = size.map(|bytes| format!("{bytes:.0}"));
     size.map(Some).ok_or_else(|| {
         ToolError::malformed(format!(
-            "{} is there more than once without msg_size (-vu), which would tell the rounds apart",
+            "{} appears more than once without msg_size (-vu), so its iterations cannot be distinguished",
             block.test
         ))
     })

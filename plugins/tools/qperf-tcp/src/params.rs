@@ -99,7 +99,9 @@ impl Params {
             ready: Ready::Connect { port: self.port },
             time_limit_seconds,
             one_client_at_a_time: true,
-            mesh: Mesh::Refused("qperf opens data connections beside its control connection"),
+            mesh: Mesh::Refused(
+                "qperf opens data connections in addition to its control connection",
+            ),
         })
     }
 
@@ -119,7 +121,7 @@ impl Params {
         }
         let twice = matches!(self.tests.as_slice(), [first, second] if first == second);
         if self.tests.is_empty() || self.tests.len() > 2 || twice {
-            let message = "tests must be `bandwidth`, `latency` or both, each once";
+            let message = "tests must contain `bandwidth`, `latency` or both, without duplicates";
             return Err(ParamError::new("tests", message));
         }
         Ok(())

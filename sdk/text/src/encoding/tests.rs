@@ -71,16 +71,22 @@ fn messages_name_the_cause_and_the_line() {
     for (bytes, says) in [
         (
             &b"a: 1\n# M\xfcller\n"[..],
-            "is not UTF-8: byte 0xfc in line 2; it looks like Latin-1: save it as UTF-8",
+            "is not UTF-8: byte 0xfc in line 2 looks like Latin-1; save the file as UTF-8",
         ),
         (
             b"# \x83\x65\x83\x58\x83\x67 \x83\x89\n",
             "is not UTF-8: byte 0x83 in line 1",
         ),
-        (b"a: \xc3", "is cut: it ends in the middle of a character"),
-        (b"\xff\xfea\0b", "is UTF-16, but cut or damaged"),
-        (b"a: 1\nb\0:\0", "is no text: byte 0x00 in line 2"),
-        (b"\x7fELF\x02\x01\xff", "is no text: byte 0x02 in line 1"),
+        (
+            b"a: \xc3",
+            "is truncated: it ends in the middle of a character",
+        ),
+        (b"\xff\xfea\0b", "is UTF-16, but truncated or corrupt"),
+        (b"a: 1\nb\0:\0", "is not a text file: byte 0x00 in line 2"),
+        (
+            b"\x7fELF\x02\x01\xff",
+            "is not a text file: byte 0x02 in line 1",
+        ),
     ] {
         let error = decode(bytes).unwrap_err().to_string();
         assert!(error.contains(says), "{error}");

@@ -34,9 +34,9 @@ fn messages_name_the_file_and_the_cause() {
         (b"\r\n \n", "a.yaml: is empty"),
         (
             &large,
-            "a.yaml: has more than 1 MiB, the most that a small file may have",
+            "a.yaml: exceeds the limit of 1 MiB for a small file",
         ),
-        (&gzip(&large), "a.yaml: has more than 1 MiB"),
+        (&gzip(&large), "a.yaml: exceeds the limit of 1 MiB"),
         (b"M\xfcller", "a.yaml: is not UTF-8: byte 0xfc in line 1"),
     ] {
         std::fs::write(&path, bytes).unwrap();
@@ -46,7 +46,7 @@ fn messages_name_the_file_and_the_cause() {
     std::fs::write(&path, "").unwrap();
     assert_eq!(read(&path, SMALL.or_empty()).unwrap(), "");
     let error = read(folder.path(), SMALL).unwrap_err().to_string();
-    assert!(error.contains("is a folder, not a file"), "{error}");
+    assert!(error.contains("is a directory, not a file"), "{error}");
     let error = read(&folder.path().join("b"), SMALL).unwrap_err();
     assert!(error.to_string().contains("b: cannot be read: No such"));
 }

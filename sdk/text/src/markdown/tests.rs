@@ -4,7 +4,7 @@ use super::*;
 fn a_sentence_stays_as_it_is() {
     for plain in [
         "load p50",
-        "worse: all times together +12.0 % and 2 more (3 runs before, 3 after)",
+        "regression: overall latency +12.0 % and 2 more (3 runs before, 3 after)",
         "-",
     ] {
         assert_eq!(markdown(plain), plain);

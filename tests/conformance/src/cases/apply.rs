@@ -9,24 +9,30 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("apply: creates", creates),
-    Case::new("apply: the same again changes nothing", again),
-    Case::new("apply: what is left out is removed", removes),
-    Case::new("apply: a conflict", conflict),
-    Case::new("apply: several conflicts", conflicts),
-    Case::new("apply: force takes over", force),
-    Case::new("apply: the same value is shared", shared),
-    Case::new("apply: a stale revision", stale),
-    Case::new("apply: lists by key", lists),
-    Case::new("apply: ports by number and protocol", ports),
-    Case::new("apply: with an update", with_update).limit(
+    Case::new("apply: creates a missing object", creates),
+    Case::new("apply: is idempotent", again),
+    Case::new("apply: omitted fields are removed", removes),
+    Case::new("apply: reports a field manager conflict", conflict),
+    Case::new("apply: reports multiple conflicts", conflicts),
+    Case::new("apply: force takes ownership", force),
+    Case::new("apply: managers share ownership of equal values", shared),
+    Case::new("apply: a stale resourceVersion conflicts", stale),
+    Case::new("apply: lists are merged by key", lists),
+    Case::new("apply: ports are keyed by number and protocol", ports),
+    Case::new("apply: conflicts with an Update manager", with_update).limit(
         kperf_sim::limit::MANAGED_FIELDS,
         "expected status 409\n  got 200",
     ),
-    Case::new("apply: no manager", no_manager),
-    Case::new("apply: no kind", no_kind),
-    Case::new("apply: with managed fields", managed_fields),
-    Case::new("apply: force is not for other patches", force_elsewhere),
+    Case::new("apply: fieldManager is required", no_manager),
+    Case::new("apply: apiVersion and kind are required", no_kind),
+    Case::new(
+        "apply: managedFields in the body are rejected",
+        managed_fields,
+    ),
+    Case::new(
+        "apply: force is rejected for other patch types",
+        force_elsewhere,
+    ),
     Case::new("apply: dry run", dry_run),
 ];
 

@@ -8,24 +8,30 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("create: a name is generated", generate_name),
-    Case::new("create: the name exists", exists),
-    Case::new("create: no name", no_name),
-    Case::new("create: another namespace in the body", other_namespace),
-    Case::new("create: a namespace that does not exist", no_namespace),
-    Case::new("create: with a revision", with_revision),
-    Case::new("create: kind and version may be left out", no_kind),
-    Case::new("create: what the server owns is not taken", owned),
-    Case::new("create: defaults of a pod", pod_defaults),
-    Case::new("create: defaults of a deployment", deployment_defaults),
-    Case::new("create: pods that reach into their node", pod_security),
-    Case::new("create: stringData becomes data", string_data),
-    Case::new("create: YAML", yaml),
+    Case::new("create: generateName produces unique names", generate_name),
+    Case::new("create: a duplicate name is rejected", exists),
+    Case::new("create: a name is required", no_name),
+    Case::new("create: a namespace mismatch is rejected", other_namespace),
+    Case::new("create: a missing namespace returns 404", no_namespace),
+    Case::new(
+        "create: a resourceVersion in the body is rejected",
+        with_revision,
+    ),
+    Case::new("create: kind and apiVersion are optional", no_kind),
+    Case::new("create: server-owned fields are ignored", owned),
+    Case::new("create: Pod defaults", pod_defaults),
+    Case::new("create: Deployment defaults", deployment_defaults),
+    Case::new(
+        "create: Pod Security admission rejects host access",
+        pod_security,
+    ),
+    Case::new("create: stringData is merged into data", string_data),
+    Case::new("create: YAML request body", yaml),
     Case::new("create: dry run", dry_run),
-    Case::new("create: a dry run of something else", bad_dry_run),
-    Case::new("create: who made it is written down", managed_fields).limit(
+    Case::new("create: an invalid dryRun value is rejected", bad_dry_run),
+    Case::new("create: the field manager is recorded", managed_fields).limit(
         kperf_sim::limit::MANAGED_FIELDS,
-        "expected \"maker\" at /metadata/managedFields/0/manager\n  got nothing there",
+        "expected \"maker\" at /metadata/managedFields/0/manager\n  got no value",
     ),
     Case::new("create: strict field validation", field_validation)
         .limit(kperf_sim::limit::SCHEMAS, "expected status 400\n  got 201"),
@@ -44,7 +50,7 @@ fn generate_name(api: &Api) -> anyhow::Result<()> {
     let one = one.is("/metadata/generateName", "made-")?;
     let (first, second) = (one.str("/metadata/name")?, two.str("/metadata/name")?);
     one.check(
-        "made- and five characters, another time others",
+        "two different names, each \"made-\" followed by five characters",
         first.starts_with("made-") && first.len() == 10 && first != second,
     )?;
     // `name` takes precedence over `generateName`.
@@ -143,7 +149,7 @@ fn owned(api: &Api) -> anyhow::Result<()> {
         && !reply
             .str("/metadata/creationTimestamp")?
             .starts_with("2001");
-    reply.check("uid and time of the server", fits)?;
+    reply.check("a uid and creationTimestamp set by the server", fits)?;
     Ok(())
 }
 

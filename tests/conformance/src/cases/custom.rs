@@ -7,12 +7,16 @@ use serde_json::{Value, json};
 use crate::{api::Api, case::Case};
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("custom: a definition makes a resource", resource),
+    Case::new("custom: a CRD serves its resource", resource),
     Case::new("custom: patches and updates", patches),
-    Case::new("custom: status by itself", status),
-    Case::new("custom: a watch from before the beginning", expired_watch).compacts(),
-    Case::new("custom: a definition that is invalid", invalid),
-    Case::new("custom: values of other types", wrong_types),
+    Case::new("custom: status subresource", status),
+    Case::new(
+        "custom: a watch from an expired resourceVersion gets 410",
+        expired_watch,
+    )
+    .compacts(),
+    Case::new("custom: an invalid CRD is rejected", invalid),
+    Case::new("custom: values of the wrong type are rejected", wrong_types),
 ];
 
 /// A CRD for one case. Dropping it deletes the CRD and all its objects.
@@ -34,7 +38,7 @@ impl<'a> Definition<'a> {
         while api.get(this.path("gadgets")).send()?.status != 200 {
             anyhow::ensure!(
                 Instant::now() < end,
-                "gadgets are not served after a minute"
+                "timed out after 60s waiting for gadgets to be served"
             );
             std::thread::sleep(Duration::from_millis(50));
         }

@@ -8,24 +8,33 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("delete: answers a Status", answers),
-    Case::new("delete: a uid that does not fit", other_uid),
-    Case::new("delete: a revision that does not fit", other_revision),
-    Case::new("delete: preconditions that fit", preconditions),
-    Case::new("delete: a finalizer holds on", finalizer),
-    Case::new("delete: a pod without a node goes at once", pod),
-    Case::new("delete: a pod on a node gets its time", graceful),
-    Case::new("delete: a namespace terminates", namespace),
-    Case::new("delete: options in the query", query),
-    Case::new("delete: a policy that is none", bad_policy),
-    Case::new("delete: in the foreground", foreground).limit(
+    Case::new("delete: returns a Status", answers),
+    Case::new("delete: a failed uid precondition conflicts", other_uid),
+    Case::new(
+        "delete: a failed resourceVersion precondition conflicts",
+        other_revision,
+    ),
+    Case::new("delete: matching preconditions succeed", preconditions),
+    Case::new("delete: a finalizer blocks deletion", finalizer),
+    Case::new("delete: an unscheduled pod is deleted immediately", pod),
+    Case::new("delete: a scheduled pod gets a grace period", graceful),
+    Case::new("delete: a namespace becomes Terminating", namespace),
+    Case::new("delete: options as query parameters", query),
+    Case::new(
+        "delete: an invalid propagationPolicy is rejected",
+        bad_policy,
+    ),
+    Case::new("delete: foreground propagation", foreground).limit(
         kperf_sim::limit::FOREGROUND,
         "expected \"ConfigMap\" at /kind\n  got \"Status\"",
     ),
-    Case::new("delete: a negative grace period", negative),
+    Case::new(
+        "delete: a negative grace period becomes one second",
+        negative,
+    ),
     Case::new("delete: dry run", dry_run),
-    Case::new("delete: many by selector", many),
-    Case::new("delete: many, dry run", many_dry),
+    Case::new("delete: collection by selector", many),
+    Case::new("delete: collection dry run", many_dry),
 ];
 
 fn answers(api: &Api) -> anyhow::Result<()> {

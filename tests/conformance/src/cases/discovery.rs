@@ -10,16 +10,16 @@ use crate::{
 pub(super) const CASES: &[Case] = &[
     Case::new("discovery: /api", api_versions),
     Case::new("discovery: /apis", groups),
-    Case::new("discovery: a group", group),
+    Case::new("discovery: a single API group", group),
     Case::new("discovery: resources of the core group", core),
-    Case::new("discovery: resources of apps", apps),
+    Case::new("discovery: resources of the apps group", apps),
     Case::new("discovery: aggregated", aggregated),
     Case::new(
-        "discovery: aggregated, of a version nobody has",
+        "discovery: an unknown aggregated version falls back to APIGroupList",
         aggregated_unknown,
     ),
     Case::new("discovery: /version", version),
-    Case::new("discovery: health", health),
+    Case::new("discovery: health endpoints", health),
     Case::new("discovery: OpenAPI", openapi),
     Case::new("discovery: /metrics", metrics),
     Case::new("discovery: /metrics: verbs and buckets", request_metrics),
@@ -220,7 +220,7 @@ fn aggregated(api: &Api) -> anyhow::Result<()> {
                 sub["subresource"] == "status" && sub["verbs"] == json!(["get", "patch", "update"])
             });
         if !fits {
-            return Err(reply.differs(&format!("{name} of {group}"), resource));
+            return Err(reply.differs(&format!("the resource {name} in group {group}"), resource));
         }
     }
     Ok(())
@@ -241,7 +241,7 @@ fn version(api: &Api) -> anyhow::Result<()> {
     let (minor, git) = (reply.str("/minor")?, reply.str("/gitVersion")?);
     let prefix = format!("v1.{}.", minor.trim_end_matches('+'));
     let fits = git.starts_with(&prefix) && reply.at("/platform").is_string();
-    reply.check("a gitVersion that fits major and minor", fits)?;
+    reply.check("a gitVersion that matches major and minor", fits)?;
     Ok(())
 }
 
@@ -257,7 +257,7 @@ fn health(api: &Api) -> anyhow::Result<()> {
     let reply = api.get("/readyz?verbose").ok(200)?;
     let text = reply.text();
     reply.check(
-        "checks by name and the result",
+        "a line for each check, followed by the overall result",
         text.contains("[+]ping ok\n") && text.ends_with("readyz check passed\n"),
     )?;
     Ok(())

@@ -5,8 +5,16 @@ use serde_json::json;
 use crate::{api::Api, case::Case};
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("expiry: a token goes on with the newest state", token).compacts(),
-    Case::new("expiry: an exact list", exact).compacts(),
+    Case::new(
+        "expiry: an expired continue token resumes at the latest revision",
+        token,
+    )
+    .compacts(),
+    Case::new(
+        "expiry: an exact list at a compacted revision gets 410",
+        exact,
+    )
+    .compacts(),
 ];
 
 fn token(api: &Api) -> anyhow::Result<()> {

@@ -9,15 +9,24 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("initial events: what there is, then a bookmark", whole),
-    Case::new("initial events: of nothing", nothing),
-    Case::new("initial events: not older than a revision", not_older),
-    Case::new("initial events: of a selection", selection),
-    Case::new("initial events: declined", declined),
-    Case::new("initial events: without a match rule", no_rule),
-    Case::new("initial events: with another match rule", other_rule),
+    Case::new("initial events: existing objects, then a bookmark", whole),
+    Case::new("initial events: empty collection", nothing),
+    Case::new(
+        "initial events: not older than a resourceVersion",
+        not_older,
+    ),
+    Case::new("initial events: with a label selector", selection),
+    Case::new("initial events: disabled", declined),
+    Case::new("initial events: resourceVersionMatch is required", no_rule),
+    Case::new(
+        "initial events: resourceVersionMatch=Exact is rejected",
+        other_rule,
+    ),
     Case::new("initial events: without bookmarks", no_bookmarks),
-    Case::new("initial events: a revision that is too large", too_large),
+    Case::new(
+        "initial events: a resourceVersion that is too large gets 504",
+        too_large,
+    ),
 ];
 
 fn list_watch<'a>(api: &'a Api, ns: &Namespace<'_>) -> Call<'a> {

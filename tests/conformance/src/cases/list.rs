@@ -8,14 +8,17 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("list: shape", shape),
+    Case::new("list: response structure", shape),
     Case::new("list: empty", empty),
     Case::new("list: all namespaces", all_namespaces),
     Case::new("list: ordered by namespace and name", ordered),
     Case::new("list: named group", named_group),
     Case::new("list: cluster scope", cluster_scope),
-    Case::new("list: namespace that does not exist", no_namespace),
-    Case::new("get: kind, version and server's metadata", get),
+    Case::new(
+        "list: a missing namespace gives an empty list",
+        no_namespace,
+    ),
+    Case::new("get: kind, apiVersion and server-set metadata", get),
 ];
 
 fn shape(api: &Api) -> anyhow::Result<()> {
@@ -138,6 +141,6 @@ fn get(api: &Api) -> anyhow::Result<()> {
     ]
     .iter()
     .all(|pointer| got.at(pointer) == created.at(pointer));
-    got.check("what the creation answered", same)?;
+    got.check("the same metadata as in the create response", same)?;
     Ok(())
 }

@@ -5,20 +5,32 @@ use serde_json::json;
 use crate::{api::Api, case::Case, namespace::Namespace};
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("pagination: pages of one list", pages),
-    Case::new("pagination: pages show the state of the first", consistent),
-    Case::new("pagination: a limit that is not reached", not_reached),
+    Case::new("pagination: continue tokens walk through a list", pages),
+    Case::new("pagination: all pages show the same snapshot", consistent),
     Case::new(
-        "pagination: with a selector nobody counts the rest",
+        "pagination: no continue token if all items fit the limit",
+        not_reached,
+    ),
+    Case::new(
+        "pagination: no remainingItemCount with a selector",
         selector,
     ),
-    Case::new("pagination: over all namespaces", all_namespaces),
-    Case::new("pagination: garbage for a token", garbage),
-    Case::new("pagination: token and revision", token_and_revision),
-    Case::new("pagination: token and match rule", token_and_match),
-    Case::new("pagination: a limit that is no number", no_number),
-    Case::new("pagination: a limit below zero", negative),
-    Case::new("pagination: from the cache there are pages too", from_cache),
+    Case::new("pagination: across all namespaces", all_namespaces),
+    Case::new("pagination: an invalid continue token is rejected", garbage),
+    Case::new(
+        "pagination: continue with a resourceVersion is rejected",
+        token_and_revision,
+    ),
+    Case::new(
+        "pagination: continue with resourceVersionMatch is rejected",
+        token_and_match,
+    ),
+    Case::new("pagination: a non-numeric limit is rejected", no_number),
+    Case::new("pagination: a negative limit is ignored", negative),
+    Case::new(
+        "pagination: resourceVersion 0 ignores the limit",
+        from_cache,
+    ),
 ];
 
 fn filled<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {
@@ -143,10 +155,7 @@ fn all_namespaces(api: &Api) -> anyhow::Result<()> {
         match page.at("/metadata/continue").as_str() {
             Some(next) => token = next.to_owned(),
             None => {
-                page.check(
-                    "the ten secrets of this case on all pages together",
-                    seen == 10,
-                )?;
+                page.check("all 10 secrets of this case across the pages", seen == 10)?;
                 return Ok(());
             }
         }

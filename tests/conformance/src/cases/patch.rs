@@ -10,22 +10,28 @@ use crate::{
 
 pub(super) const CASES: &[Case] = &[
     Case::new("patch: JSON", json_patch),
-    Case::new("patch: JSON whose test fails", json_test),
-    Case::new("patch: JSON of a path that is not there", json_path),
-    Case::new("patch: JSON that is none", json_malformed),
+    Case::new("patch: JSON patch with a failing test operation", json_test),
+    Case::new("patch: JSON patch of a missing path", json_path),
+    Case::new("patch: malformed JSON patch", json_malformed),
     Case::new("patch: merge", merge),
-    Case::new("patch: merge that is none", merge_malformed),
+    Case::new("patch: malformed merge patch", merge_malformed),
     Case::new("patch: strategic merge by key", strategic),
-    Case::new("patch: strategic merge deletes", strategic_delete),
-    Case::new("patch: strategic merge replaces", strategic_replace),
-    Case::new("patch: strategic merge without the key", strategic_no_key),
+    Case::new("patch: strategic merge delete directive", strategic_delete),
+    Case::new(
+        "patch: strategic merge replace directive",
+        strategic_replace,
+    ),
+    Case::new(
+        "patch: strategic merge without the merge key",
+        strategic_no_key,
+    ),
     Case::new("patch: strategic merge of finalizers", strategic_set),
     Case::new("patch: merge replaces lists", merge_lists),
-    Case::new("patch: another media type", media_type),
-    Case::new("patch: a stale revision", stale),
+    Case::new("patch: an unsupported media type gets 415", media_type),
+    Case::new("patch: a stale resourceVersion conflicts", stale),
     Case::new("patch: dry run", dry_run),
-    Case::new("patch: another name", other_name),
-    Case::new("patch: to something invalid", invalid),
+    Case::new("patch: changing the name is rejected", other_name),
+    Case::new("patch: an invalid result is rejected", invalid),
 ];
 
 fn with_configmap<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {
@@ -197,12 +203,12 @@ fn strategic(api: &Api) -> anyhow::Result<()> {
         && app["env"] == json!([{"name": "Y", "value": "2"}, {"name": "X", "value": "1"}]);
     if !fits {
         return Err(reply.differs(
-            "three containers, app with image three, environment Y and X, args c",
+            "3 containers, with app having image \"three\", env Y and X, and args [\"c\"]",
             app,
         ));
     }
     if got != json!([3, "app", "new", "side"]) {
-        return Err(reply.differs("app, new, side", got));
+        return Err(reply.differs("containers in the order app, new, side", got));
     }
     Ok(())
 }

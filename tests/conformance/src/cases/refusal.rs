@@ -8,22 +8,31 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("refusal: 404 of an object", not_found),
+    Case::new("errors: 404 for a missing object", not_found),
     Case::new(
-        "refusal: 404 of an object of a named group",
+        "errors: 404 for a missing object in a named group",
         not_found_group,
     ),
-    Case::new("refusal: 404 of a resource or group", unknown_resource),
-    Case::new("refusal: 404 of a path", unknown_path),
-    Case::new("refusal: 404 of a subresource", unknown_subresource),
-    Case::new("refusal: 405", method),
-    Case::new("refusal: 406", not_acceptable),
-    Case::new("refusal: 415", media_type),
-    Case::new("refusal: 400 of a body that is no JSON", no_json),
-    Case::new("refusal: 400 of a body of another kind", other_kind),
-    Case::new("refusal: 400 of an empty body", empty_body),
-    Case::new("refusal: 422 names every field", invalid),
-    Case::new("refusal: 413", too_large),
+    Case::new(
+        "errors: 404 for an unknown resource or API version",
+        unknown_resource,
+    ),
+    Case::new("errors: 404 for an unknown path", unknown_path),
+    Case::new(
+        "errors: 404 for an unknown subresource",
+        unknown_subresource,
+    ),
+    Case::new("errors: 405 for an unsupported method", method),
+    Case::new(
+        "errors: 406 for an unsupported Accept header",
+        not_acceptable,
+    ),
+    Case::new("errors: 415 for an unsupported content type", media_type),
+    Case::new("errors: 400 for malformed JSON", no_json),
+    Case::new("errors: 400 for a body of the wrong kind", other_kind),
+    Case::new("errors: 400 for an empty body", empty_body),
+    Case::new("errors: 422 lists every invalid field", invalid),
+    Case::new("errors: 413 for an oversized body", too_large),
 ];
 
 fn not_found(api: &Api) -> anyhow::Result<()> {

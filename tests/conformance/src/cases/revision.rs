@@ -10,19 +10,28 @@ use crate::{
 
 pub(super) const CASES: &[Case] = &[
     Case::new(
-        "revision: grows with every change, and only with changes",
+        "resourceVersion: increases only when the object changes",
         grows,
     ),
-    Case::new("revision: get from 0 and from a known one", get),
-    Case::new("revision: list from 0", zero),
-    Case::new("revision: list of exactly one", exact),
-    Case::new("revision: list not older than one", not_older),
-    Case::new("revision: a limit and no rule means exactly", legacy_exact),
-    Case::new("revision: combinations that are invalid", invalid),
-    Case::new("revision: one that is no number", no_number),
-    Case::new("revision: too large for a list", too_large_list),
-    Case::new("revision: too large for a get", too_large_get),
-    Case::new("revision: too large and exact", too_large_exact),
+    Case::new("resourceVersion: get at 0 and at a known version", get),
+    Case::new("resourceVersion: list at 0", zero),
+    Case::new("resourceVersion: list with Exact", exact),
+    Case::new("resourceVersion: list with NotOlderThan", not_older),
+    Case::new(
+        "resourceVersion: a limit without resourceVersionMatch implies Exact",
+        legacy_exact,
+    ),
+    Case::new(
+        "resourceVersion: invalid option combinations are rejected",
+        invalid,
+    ),
+    Case::new(
+        "resourceVersion: a non-numeric value is rejected",
+        no_number,
+    ),
+    Case::new("resourceVersion: too large for a list", too_large_list),
+    Case::new("resourceVersion: too large for a get", too_large_get),
+    Case::new("resourceVersion: too large with Exact", too_large_exact),
 ];
 
 fn secret(api: &Api, ns: &Namespace<'_>, name: &str) -> anyhow::Result<Reply> {
@@ -82,7 +91,7 @@ fn zero(api: &Api) -> anyhow::Result<()> {
         }
         let list = call.ok(200)?.names(&["a"])?;
         let fits = list.revision()? >= made.revision()?;
-        list.check("a list not older than what it shows", fits)?;
+        list.check("a list not older than its items", fits)?;
     }
     Ok(())
 }
@@ -120,7 +129,7 @@ fn not_older(api: &Api) -> anyhow::Result<()> {
         // By now the watch cache has both secrets.
         let list = call.ok(200)?.names(&["a", "b"])?;
         let fits = list.revision()? >= second.revision()?;
-        list.check("a list not older than asked", fits)?;
+        list.check("a list not older than the requested resourceVersion", fits)?;
     }
     Ok(())
 }

@@ -10,13 +10,19 @@ use crate::{
 
 pub(super) const CASES: &[Case] = &[
     Case::new("selector: labels", labels),
-    Case::new("selector: labels that are no selector", bad_labels),
+    Case::new(
+        "selector: a malformed label selector is rejected",
+        bad_labels,
+    ),
     Case::new("selector: metadata fields of any kind", metadata_fields),
     Case::new("selector: fields of pods", pod_fields),
     Case::new("selector: type of secrets", secret_type),
-    Case::new("selector: fields that are not supported", bad_fields),
-    Case::new("selector: fields that are no selector", no_fields),
-    Case::new("selector: both kinds at once", both),
+    Case::new("selector: unsupported fields are rejected", bad_fields),
+    Case::new(
+        "selector: a malformed field selector is rejected",
+        no_fields,
+    ),
+    Case::new("selector: label and field selectors combined", both),
 ];
 
 fn labelled<'a>(api: &'a Api, prefix: &str) -> anyhow::Result<Namespace<'a>> {

@@ -8,13 +8,19 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("subresource: status is written by itself", status),
-    Case::new("subresource: status by patch", status_patch),
+    Case::new(
+        "subresource: status and spec are updated separately",
+        status,
+    ),
+    Case::new("subresource: status patch", status_patch),
     Case::new("subresource: scale", scale),
-    Case::new("subresource: scale of nothing", no_scale),
-    Case::new("subresource: log of a pod that has no node", log),
-    Case::new("subresource: log of no pod", no_log),
-    Case::new("subresource: log of a container that is none", no_container),
+    Case::new("subresource: scale of a missing Deployment", no_scale),
+    Case::new("subresource: log of an unscheduled pod", log),
+    Case::new("subresource: log of a missing pod", no_log),
+    Case::new(
+        "subresource: invalid log options are rejected",
+        no_container,
+    ),
     Case::new("subresource: binding", binding),
     Case::new("subresource: eviction", eviction),
 ];

@@ -9,12 +9,15 @@ use crate::{
 
 pub(super) const CASES: &[Case] = &[
     Case::new("types: create", create),
-    Case::new("types: what Go takes", taken),
+    Case::new("types: values that the Go decoder accepts", taken),
     Case::new("types: update", update),
     Case::new("types: JSON and merge patch", decoded_patches),
     Case::new("types: strategic merge patch", strategic),
     Case::new("types: apply", apply),
-    Case::new("types: bodies of subresources and deletions", subresources),
+    Case::new(
+        "types: bodies of subresource and delete requests",
+        subresources,
+    ),
 ];
 
 /// Returns the object with the value at a JSON pointer replaced.

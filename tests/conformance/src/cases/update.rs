@@ -8,21 +8,24 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("update: replaces all of it", replaces),
-    Case::new("update: a stale revision", stale),
-    Case::new("update: another uid", other_uid),
-    Case::new("update: another name", other_name),
-    Case::new("update: another namespace", other_namespace),
-    Case::new("update: what does not exist", missing),
-    Case::new("update: a lease that does not exist", missing_lease),
-    Case::new("update: nothing changed", unchanged),
+    Case::new("update: replaces the whole object", replaces),
+    Case::new("update: a stale resourceVersion conflicts", stale),
+    Case::new("update: a uid mismatch conflicts", other_uid),
+    Case::new("update: a name mismatch is rejected", other_name),
+    Case::new("update: a namespace mismatch is rejected", other_namespace),
+    Case::new("update: a missing object returns 404", missing),
+    Case::new("update: a missing Lease is created", missing_lease),
+    Case::new("update: a no-op keeps the resourceVersion", unchanged),
     Case::new(
-        "update: the generation counts changes of the spec",
+        "update: only spec changes increment the generation",
         generation,
     ),
-    Case::new("update: the server's metadata stays", owned),
-    Case::new("update: an immutable ConfigMap", immutable),
-    Case::new("update: the selector of a deployment", selector),
+    Case::new("update: server-owned metadata cannot be changed", owned),
+    Case::new(
+        "update: an immutable ConfigMap cannot be changed",
+        immutable,
+    ),
+    Case::new("update: a Deployment's selector is immutable", selector),
     Case::new("update: dry run", dry_run),
 ];
 

@@ -8,24 +8,33 @@ use crate::{
 };
 
 pub(super) const CASES: &[Case] = &[
-    Case::new("watch: from a revision", from_revision),
+    Case::new("watch: from a resourceVersion", from_revision),
     Case::new(
-        "watch: without a revision it begins with what there is",
+        "watch: without a resourceVersion starts with existing objects",
         from_nothing,
     ),
-    Case::new("watch: deletions carry the last state", deletion),
+    Case::new("watch: DELETED events carry the last state", deletion),
     Case::new(
-        "watch: an object enters and leaves the selection",
+        "watch: an object starts and stops matching the selector",
         selection,
     ),
-    Case::new("watch: one object by name", by_name),
-    Case::new("watch: over all namespaces", all_namespaces),
+    Case::new("watch: a single object by name", by_name),
+    Case::new("watch: across all namespaces", all_namespaces),
     Case::new("watch: bookmarks", bookmarks),
-    Case::new("watch: ends in time", ends),
-    Case::new("watch: objects have their kind", kinds),
-    Case::new("watch: a revision that is no number", no_number),
-    Case::new("watch: a selector that is none", bad_selector),
-    Case::new("watch: a match rule without initial events", match_rule),
+    Case::new("watch: ends after timeoutSeconds", ends),
+    Case::new("watch: objects include kind and apiVersion", kinds),
+    Case::new(
+        "watch: a non-numeric resourceVersion is rejected",
+        no_number,
+    ),
+    Case::new(
+        "watch: an unsupported field selector is rejected",
+        bad_selector,
+    ),
+    Case::new(
+        "watch: resourceVersionMatch requires sendInitialEvents",
+        match_rule,
+    ),
 ];
 
 fn from_revision(api: &Api) -> anyhow::Result<()> {
@@ -46,7 +55,7 @@ fn from_revision(api: &Api) -> anyhow::Result<()> {
     events.expect("ADDED", "b")?;
     let modified = events.expect("MODIFIED", "a")?;
     patched.check(
-        "the same object in the watch",
+        "the patched object in the MODIFIED event",
         modified["metadata"]["resourceVersion"].as_str().is_some()
             && modified["metadata"]["labels"]["l"] == "1",
     )?;
@@ -227,7 +236,10 @@ fn bookmarks(api: &Api) -> anyhow::Result<()> {
         && revision >= made.revision()?
         && object["metadata"].get("annotations").is_none()
         && object["metadata"].get("name").is_none();
-    anyhow::ensure!(fits, "expected a Secret with a revision only, got {object}");
+    anyhow::ensure!(
+        fits,
+        "expected a Secret with only a resourceVersion, got {object}"
+    );
     events.expect_end()
 }
 
@@ -251,7 +263,7 @@ fn kinds(api: &Api) -> anyhow::Result<()> {
     let object = events.expect("ADDED", "a")?;
     anyhow::ensure!(
         object["kind"] == "Deployment" && object["apiVersion"] == "apps/v1",
-        "expected kind and version, got {object}"
+        "expected kind and apiVersion, got {object}"
     );
     Ok(())
 }

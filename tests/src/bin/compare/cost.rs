@@ -60,7 +60,7 @@ pub(crate) fn cost(
         run(&server.kperf(kperf, "small", &["--total=1"]))?;
     }
     println!(
-        "server nginx on core 0, clients in turns on core 1, {rounds} rounds, median CPU (user + system)"
+        "nginx on core 0, clients interleaved on core 1, {rounds} rounds, median CPU time (user + system)"
     );
     for case in cases(requests) {
         let url = server.url_of(case.object);

@@ -94,17 +94,17 @@ pub(crate) fn kperf(ours: &[(&str, &Path)], theirs: &Path, rounds: usize) -> any
         .args(["version", "-m"])
         .arg(theirs)
         .output()
-        .context("to learn the version of kperf, `go` is needed")?;
+        .context("cannot run `go`, which is required to read the version of kperf")?;
     let version = String::from_utf8_lossy(&version.stdout).into_owned();
     let version = version
         .lines()
         .find(|line| line.contains("\tmod\t") || line.contains("vcs.revision"));
-    println!("kperf: {}", version.unwrap_or("of no known version").trim());
+    println!("kperf: {}", version.unwrap_or("unknown version").trim());
 
     let plane = api_server(ours)?;
     let folder = tempfile::tempdir()?;
     println!(
-        "server kube-apiserver, clients in turns on core 1, {rounds} rounds, median CPU (user + system)"
+        "kube-apiserver, clients interleaved on core 1, {rounds} rounds, median CPU time (user + system)"
     );
     for case in &CASES {
         let mut clients = Vec::new();

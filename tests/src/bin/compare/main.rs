@@ -4,7 +4,10 @@
 //!
 //! Costs are CPU time (user + system). Wall time is not compared, because client and server share the machine.
 
-#![allow(clippy::print_stdout, reason = "what it prints is what it is for")]
+#![allow(
+    clippy::print_stdout,
+    reason = "the program prints its results to stdout"
+)]
 
 use std::{fs, path::PathBuf};
 
@@ -142,7 +145,7 @@ fn main() -> anyhow::Result<()> {
     let arguments = Arguments::parse();
     let kperf = fs::canonicalize(&arguments.kperf).with_context(|| {
         format!(
-            "{} is not there; run `cargo build --release` first",
+            "{} not found; run `cargo build --release` first",
             arguments.kperf.display()
         )
     })?;

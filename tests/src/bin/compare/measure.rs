@@ -47,7 +47,7 @@ pub(crate) fn run(command: &[String]) -> anyhow::Result<Used> {
     let (used, output) = Used::during(|| Ok(client.stdin(Stdio::null()).output()?))?;
     if !output.status.success() {
         bail!(
-            "{} ended with {}:\n{}{}",
+            "{} failed with {}:\n{}{}",
             command.join(" "),
             output.status,
             String::from_utf8_lossy(&output.stdout),
@@ -80,7 +80,7 @@ pub(crate) fn print_costs(
 ) {
     println!(
         "{case:<24} {:>26} {:>8} {:>8} {:>12}",
-        "us/request (least-most)", "user", "ratio", "requests/s"
+        "us/request (min-max)", "user", "ratio", "requests/s"
     );
     let us = 1e6 / requests as f64;
     let mut first = None;
@@ -120,7 +120,7 @@ pub(crate) fn follow(
         };
         if !status.success() {
             let said = std::fs::read_to_string(said.path())?;
-            bail!("{command:?} ended with {status}:\n{said}");
+            bail!("{command:?} failed with {status}:\n{said}");
         }
         Ok(peak)
     })

@@ -18,7 +18,7 @@ use crate::{
 
 pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> anyhow::Result<()> {
     let duration = format!("--duration={seconds}");
-    println!("resident memory at full speed, a sample a second");
+    println!("resident memory without a rate limit, sampled every second");
     let many_clients = [&*duration, "--conns=100", "--client=1000", "--shards=1"];
     let command = server.kperf(kperf, "small", &many_clients);
     let name = "1000 clients on 100 connections";
@@ -31,7 +31,10 @@ pub(crate) fn memory(kperf: &Path, server: &Server, seconds: u64, urls: u32) -> 
         format!("--output=html={}", folder.join("urls.html").display()),
         "--threshold=response p99 <= 10s".to_owned(),
     ];
-    for (with, more) in [("", &[][..]), (", JSON, HTML and a limit", &exported[..])] {
+    for (with, more) in [
+        ("", &[][..]),
+        (", JSON, HTML and a threshold", &exported[..]),
+    ] {
         let mut command = Command::new(kperf);
         command
             .args(["run", "--plain", "--shards=2", "--insecure-skip-tls-verify"])
@@ -70,7 +73,7 @@ fn print_memory(name: &str, command: &mut Command) -> anyhow::Result<()> {
     let last = samples.last().context("the run was too short")?;
     let at = |index: usize| samples.get(index).unwrap_or(last);
     println!(
-        "{name}: after 5 s {:.1} MiB, in the middle {:.1} MiB, at the end {:.1} MiB, most {:.1} MiB",
+        "{name}: {:.1} MiB after 5 s, {:.1} MiB halfway, {:.1} MiB at the end, {:.1} MiB peak",
         mib(*at(5)),
         mib(*at(samples.len() / 2)),
         mib(*last),

@@ -81,16 +81,16 @@ fn sum(report: &str) -> anyhow::Result<BTreeMap<&'static str, f64>> {
         };
         let samples: f64 = samples
             .parse()
-            .with_context(|| format!("not a line of perf: {line:?}"))?;
+            .with_context(|| format!("unexpected line in the perf report: {line:?}"))?;
         let part = if thread.starts_with("kperf-shard") {
             part(object, &symbol.join(" "))
         } else {
-            "other threads (start, report)"
+            "other threads (startup, report)"
         };
         *parts.entry(part).or_insert(0.0) += samples;
     }
     if parts.len() == 1 {
-        bail!("perf reported nothing");
+        bail!("the perf report contains no samples");
     }
     Ok(parts)
 }

@@ -58,7 +58,7 @@ impl Reports {
 }
 
 pub(crate) fn runners(program: &Path, counts: &[u32]) -> anyhow::Result<()> {
-    let kperf = Kperf::new(program.to_str().context("a path that is text")?);
+    let kperf = Kperf::new(program.to_str().context("the path is not valid UTF-8")?);
     let reports = Reports::new(&kperf);
     for &count in counts {
         println!("{count} runners");
@@ -98,7 +98,10 @@ fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
     let runtime = Runtime::new()?;
     let plan = runtime.block_on(async {
         let cluster = connect(plane.kubeconfig()).await?;
-        let group = find(&cluster, NAMESPACE).await?.pop().context("no group")?;
+        let group = find(&cluster, NAMESPACE)
+            .await?
+            .pop()
+            .context("runner group not found")?;
         anyhow::Ok(group.plan(&cluster).await?)
     })?;
     let (start, mut started) = watch::channel(false);
@@ -116,15 +119,19 @@ fn group(kperf: &Kperf, reports: &Reports, count: u32) -> anyhow::Result<()> {
     thread::scope(|scope| {
         let result = scope.spawn(|| launcher(&["rg", "result"]));
         runtime.block_on(started.changed())?;
-        server.print("meeting")?;
+        server.print("start barrier")?;
         thread::sleep(LOAD);
-        server.print("beside the load")?;
+        server.print("during the load")?;
         let late = runtime.block_on(runners.join_all());
         let late = late.into_iter().collect::<anyhow::Result<Vec<_>>>()?;
-        result.join().map_err(|_| anyhow!("a panic"))??;
+        result
+            .join()
+            .map_err(|_| anyhow!("the launcher thread panicked"))??;
         server.print("reports")?;
         let latest = late.into_iter().max().unwrap_or_default();
-        println!("  all heard of the start in time; the last began {latest:.1?} after it");
+        println!(
+            "  all runners received the start time in time; the last started {latest:.1?} late"
+        );
         Ok(())
     })
 }

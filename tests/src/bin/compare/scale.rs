@@ -25,7 +25,7 @@ const REQUESTS: u64 = 200_000;
 type Work<'a> = (&'a str, u64, &'a dyn Fn(u64) -> anyhow::Result<Command>);
 
 pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Result<()> {
-    let kperf = Kperf::new(program.to_str().context("a path that is text")?);
+    let kperf = Kperf::new(program.to_str().context("the path is not valid UTF-8")?);
     let sim = track::simulator(&kperf);
     let against_server = |arguments: &[&str]| {
         let mut command = kperf.command(&["run", "--plain", "--output=json=report.json"]);
@@ -71,10 +71,10 @@ pub(crate) fn scale(program: &Path, server: &Server, only: &str) -> anyhow::Resu
             Ok(kperf.command(&["merge", &folder, "--output=json=report.json"]))
         }),
     ];
-    println!("medians of {ROUNDS} runs; a unit's cost is the growth since the size before");
+    println!("medians of {ROUNDS} runs; the cost per unit is the increase over the previous size");
     println!(
         "{:<26} {:>8} {:>8} {:>9} {:>12} {:>12}",
-        "work", "size", "CPU s", "peak MiB", "us a unit", "bytes a unit"
+        "workload", "size", "CPU s", "peak MiB", "us/unit", "bytes/unit"
     );
     let mut chosen = works.into_iter().filter(|(name, ..)| name.contains(only));
     chosen.try_for_each(print_growth)

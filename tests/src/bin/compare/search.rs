@@ -30,7 +30,7 @@ pub(crate) fn search(kperf: &Path, server: &Server, runs: u32) -> anyhow::Result
         noise,
         busy,
     } = *server;
-    let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
+    let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
     let mut rates: Vec<f64> = Vec::new();
     for run in 1..=runs {
         let seed = run.to_string();
@@ -50,7 +50,7 @@ pub(crate) fn search(kperf: &Path, server: &Server, runs: u32) -> anyhow::Result
         let found = metric(&report, "highest_rate", &[]).with_context(|| ran.stdout.clone())?;
         let steps = report["phases"].as_array().map_or(0, Vec::len);
         println!(
-            "{found} requests a second, {:+.1} %, after {steps} steps; exit code {:?}",
+            "{found} req/s, {:+.1}%, after {steps} steps; exit code {:?}",
             (found / capacity - 1.0) * 100.0,
             ran.code,
         );
@@ -61,8 +61,8 @@ pub(crate) fn search(kperf: &Path, server: &Server, runs: u32) -> anyhow::Result
     let highest = rates.iter().copied().fold(f64::NAN, f64::max);
     let lowest = rates.iter().copied().fold(f64::NAN, f64::min);
     println!(
-        "{near} of {runs} within 5 % of {capacity}, with {:.0} % noise and other work for {:.0} % of the time; the highest is \
-         {:.1} % above the lowest",
+        "{near} of {runs} results within 5% of {capacity} req/s, with {:.0}% noise and stalls for {:.0}% of the time; \
+         the highest result is {:.1}% above the lowest",
         noise * 100.0,
         busy * 100.0,
         (highest / lowest - 1.0) * 100.0

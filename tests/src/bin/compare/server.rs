@@ -43,7 +43,7 @@ impl Server {
         let end = Instant::now() + Duration::from_secs(10);
         while std::net::TcpStream::connect(("127.0.0.1", port)).is_err() {
             if Instant::now() > end {
-                bail!("the server does not listen");
+                bail!("timed out waiting for nginx to listen");
             }
             std::thread::sleep(Duration::from_millis(20));
         }

@@ -18,7 +18,7 @@ pub(crate) fn start(kperf: &Path, server: &Server, rounds: usize) -> anyhow::Res
         walls.push(run(&command)?.wall.as_secs_f64() * 1e3);
     }
     println!(
-        "a run of one request, process start to end, compiled plugin cached: median {:.1} ms of {rounds} (the request is sent before that)",
+        "single-request run with a warm plugin cache, process start to exit: median {:.1} ms of {rounds} runs (the request is sent earlier)",
         median(walls)
     );
     Ok(())
@@ -33,9 +33,9 @@ pub(crate) fn pile_up(
 ) -> anyhow::Result<()> {
     const PERCENTILES: [&str; 4] = ["p50", "p90", "p99", "p99.9"];
     const KINDS: [(&str, &[&str]); 3] = [
-        ("pile-up, kernel stamps", &[]),
-        ("no pile-up, kernel stamps", &["--pile-up=0"]),
-        ("stamped at read", &["--no-kernel-timestamps"]),
+        ("coalescing, kernel timestamps", &[]),
+        ("no coalescing, kernel timestamps", &["--pile-up=0"]),
+        ("user-space timestamps", &["--no-kernel-timestamps"]),
     ];
     println!(
         "service time in us at {rate}/s for {seconds} s, 10 connections, 100 clients, median of {rounds}"
@@ -62,7 +62,7 @@ pub(crate) fn pile_up(
                 .context("the report has no percentiles")?;
             for (name, samples) in PERCENTILES.iter().zip(samples) {
                 let ns = percentiles.get(*name).and_then(Value::as_f64);
-                samples.push(ns.with_context(|| format!("no {name}"))? / 1e3);
+                samples.push(ns.with_context(|| format!("the report has no {name}"))? / 1e3);
             }
         }
     }

@@ -28,7 +28,7 @@ struct Used {
 }
 
 pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result<()> {
-    let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
+    let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
     let sim = simulator(&kperf);
     // The first run compiles the plugin.
     run(&kperf, &sim, "VirtualMachineInstance", FEW)?;
@@ -54,7 +54,9 @@ pub(crate) fn track(kperf: &Path, objects: u64, rounds: usize) -> anyhow::Result
     }
     let (whole, further, bytes) = (median(whole), median(further), median(bytes));
     println!(
-        "medians of {rounds}: {whole:.1} us CPU of the process per event with everything else it does; {further:.1} us per further event ({:.2} of the bar of {BAR_US_PER_EVENT} us); peak + {bytes:.0} bytes per object ({:.2} of the bar of {BAR_BYTES_PER_OBJECT})",
+        "medians of {rounds} runs: {whole:.1} us total process CPU per event; {further:.1} us per additional event \
+         ({:.2} of the budget of {BAR_US_PER_EVENT} us); peak + {bytes:.0} bytes per object \
+         ({:.2} of the budget of {BAR_BYTES_PER_OBJECT})",
         further / BAR_US_PER_EVENT,
         bytes / BAR_BYTES_PER_OBJECT
     );
@@ -90,7 +92,7 @@ pub(crate) fn command(
             .replace("VirtualMachineInstance", kind)
             .replace("kubevirt.io/v1", api_version),
     );
-    let config = config.to_str().context("a path that is text")?;
+    let config = config.to_str().context("the path is not valid UTF-8")?;
     let mut command = kperf.command(&["run", "--plugin", "kubevirt_density", "--config", config]);
     command.args(["--kubeconfig", sim.kubeconfig(), "--output", "json=r.json"]);
     Ok(command)
@@ -103,7 +105,7 @@ fn run(kperf: &Kperf, sim: &SimServer, kind: &str, objects: u64) -> anyhow::Resu
     let events = metrics
         .filter(|metric| metric["name"] == "watch_events")
         .find_map(|metric: &Value| metric["value"].as_f64())
-        .context("no count of events in the report")?;
+        .context("the report has no watch_events metric")?;
     Ok(Used {
         cpu: used.user + used.system,
         peak_kib,

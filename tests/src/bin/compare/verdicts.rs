@@ -15,8 +15,8 @@ const RUNS: usize = 5;
 const NIGHTS: usize = 30;
 
 pub(crate) fn verdicts(kperf: &Path, pool: usize, comparisons: usize) -> anyhow::Result<()> {
-    ensure!(pool >= NIGHTS, "at least {NIGHTS} runs of each");
-    let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
+    ensure!(pool >= NIGHTS, "--runs must be at least {NIGHTS}");
+    let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
     let began = Instant::now();
     let mut runs: [Vec<Report>; 2] = Default::default();
     for _ in 0..pool {
@@ -25,12 +25,12 @@ pub(crate) fn verdicts(kperf: &Path, pool: usize, comparisons: usize) -> anyhow:
         }
     }
     let seconds = began.elapsed().as_secs_f64();
-    println!("{pool} runs of each server, in turns: {seconds:.0} s");
+    println!("{pool} interleaved runs against each server took {seconds:.0} s");
     let [equal, slower] = &runs;
     // The confidence interval already accounts for run-to-run variance; this is the raw standard deviation.
     for measure in [Measure::P50, Measure::P99] {
         let variation = deviation(equal, measure) * 100.0;
-        println!("{measure} varies by {variation:.2} % from run to run");
+        println!("{measure} varies by {variation:.2}% from run to run");
     }
 
     let mut order = Order(1);
@@ -56,9 +56,9 @@ pub(crate) fn verdicts(kperf: &Path, pool: usize, comparisons: usize) -> anyhow:
         }
         found += u32::from(compare(&before, &of(slower, after), &[]).is_worse());
     }
-    println!("of {comparisons} comparisons of {RUNS} runs with {RUNS} others:");
-    println!("  {wrong} called an equal server worse: {wrong_about:?}");
-    println!("  {found} found the one that is 5 % slower");
+    println!("{comparisons} comparisons of {RUNS} runs with {RUNS} other runs:");
+    println!("  {wrong} reported a regression for an unchanged server: {wrong_about:?}");
+    println!("  {found} detected the 5% regression");
     histories(&runs, pool, comparisons);
     Ok(())
 }
@@ -87,10 +87,10 @@ fn histories([equal, slower]: &[Vec<Report>; 2], pool: usize, comparisons: usize
         found += u32::from(run.is_some());
         placed += u32::from(run == Some(NIGHTS - RUNS));
     }
-    println!("of {comparisons} histories of {NIGHTS} runs:");
-    println!("  {wrong} called an equal server worse");
+    println!("{comparisons} histories of {NIGHTS} runs:");
+    println!("  {wrong} reported a regression for an unchanged server");
     println!(
-        "  {found} found that the last {RUNS} are 5 % slower, {placed} of them since the right run"
+        "  {found} detected the 5% regression in the last {RUNS} runs; {placed} of them identified the run that introduced it"
     );
 }
 

@@ -51,11 +51,12 @@ fn is_ready(pod: &Value) -> bool {
 }
 
 pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Result<()> {
-    let kubeconfig = std::env::var("KUBECONFIG")
-        .context("KUBECONFIG is not set; `control-plane with --kwok-nodes 10 -- COMMAND` does")?;
-    let kperf = Kperf::new(kperf.to_str().context("a path that is text")?);
+    let kubeconfig = std::env::var("KUBECONFIG").context(
+        "KUBECONFIG is not set; run this under `control-plane with --kwok-nodes 10 -- COMMAND`",
+    )?;
+    let kperf = Kperf::new(kperf.to_str().context("the path is not valid UTF-8")?);
     let file = std::fs::canonicalize(file).with_context(|| file.display().to_string())?;
-    let words = ["run", file.to_str().context("a path that is text")?];
+    let words = ["run", file.to_str().context("the path is not valid UTF-8")?];
     // Each workload uses one of these two settings; the other is just an unused template variable.
     let report = ["--set", "reportObjects=true", "--set", "reportPods=true"];
     let target = ["--kubeconfig", &kubeconfig, "--output", "json=report.json"];
@@ -74,7 +75,10 @@ pub(crate) fn watch(kperf: &Path, file: &Path, more: &[String]) -> anyhow::Resul
     thread::sleep(Duration::from_secs(1));
     drop(kubectl);
     ensure!(matches!(ran.code, Some(0 | 3)), "{}", ran.stderr);
-    let seen = reading.join().ok().context("the reading of events")?;
+    let seen = reading
+        .join()
+        .ok()
+        .context("the thread that reads watch events panicked")?;
     print(&kperf.json("report.json"), &seen)
 }
 
@@ -141,13 +145,16 @@ fn print(report: &Value, seen: &BTreeMap<Name, Seen>) -> anyhow::Result<()> {
             differences_ms.push((own_ms - (end - theirs.first).as_secs_f64() * 1e3).abs());
         }
     }
-    ensure!(!ours_ms.is_empty(), "the report has no pods with times");
+    ensure!(
+        !ours_ms.is_empty(),
+        "the report has no pods with timestamps"
+    );
     ours_ms.sort_by(f64::total_cmp);
     differences_ms.sort_by(f64::total_cmp);
     let at = |values: &[f64], share: f64| values[(values.len() as f64 * share) as usize];
     println!(
-        "{} pods in both, {unseen} in the report alone; from creation to ready: median {:.0} ms, p99 {:.0} ms; \
-         difference of the two readings: median {:.1} ms, p99 {:.1} ms, most {:.1} ms",
+        "{} pods in both, {unseen} only in the report; creation to ready: median {:.0} ms, p99 {:.0} ms; \
+         difference from kubectl: median {:.1} ms, p99 {:.1} ms, max {:.1} ms",
         ours_ms.len(),
         at(&ours_ms, 0.5),
         at(&ours_ms, 0.99),

@@ -1,8 +1,8 @@
 use super::*;
 
 fn gate(grants: &[&str], own: Option<&[&str]>, is_harmless: bool) -> Gate {
-    let own = own.map(|own| Own {
-        namespaces: own.iter().copied().map(str::to_owned).collect(),
+    let ownership = owned_namespaces.map(|namespaces| Own {
+        namespaces: namespaces.iter().copied().map(str::to_owned).collect(),
         stranger_run: Some("r1".to_owned()),
     });
     Gate::new(Access {
@@ -73,7 +73,7 @@ fn a_load_changes_objects_and_nothing_by_which_others_act() {
             patch,
             "application/merge-patch+json",
             r#"{"metadata":{"labels":{"kperf-host.io/run":"r2"}}}"#,
-            "there is kperf-host.io in its body",
+            "the body contains kperf-host.io",
         ),
         (
             patch,

@@ -7,7 +7,7 @@ use crate::api::{is_namespace, is_word};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "{text:?} is no grant: {reason}. A grant is VERBS:RESOURCE[.GROUP][@NAMESPACE], for example list,watch:nodes or *:pods@kube-system"
+    "invalid grant {text:?}: {reason}; expected VERBS:RESOURCE[.GROUP][@NAMESPACE], for example list,watch:nodes or *:pods@kube-system"
 )]
 pub struct GrantError {
     text: String,
@@ -28,32 +28,34 @@ impl FromStr for Grant {
 fn parse(text: &str) -> Result<Grant, String> {
     let (verbs, rest) = text
         .split_once(':')
-        .ok_or("it has no ':' between verbs and resource")?;
+        .ok_or("missing ':' between verbs and resource")?;
     let verbs = if verbs == "*" {
         BTreeSet::new()
     } else {
         verbs.split(',').map(verb).collect::<Result<_, _>>()?
     };
     let (rest, namespace) = match rest.split_once('@') {
-        Some((_, "")) => return Err("nothing follows '@'; leave it out for every namespace".into()),
+        Some((_, "")) => {
+            return Err("missing namespace after '@' (omit '@' for all namespaces)".into());
+        }
         Some((_, namespace)) if !is_namespace(namespace) => {
-            return Err(format!("{namespace:?} cannot be a namespace"));
+            return Err(format!("invalid namespace {namespace:?}"));
         }
         Some((rest, namespace)) => (rest, Some(namespace.to_owned())),
         None => (rest, None),
     };
     let (path, group) = match rest.split_once('.') {
-        Some((_, "")) => return Err("nothing follows '.'; leave it out for the core group".into()),
+        Some((_, "")) => return Err("missing group after '.' (omit '.' for the core group)".into()),
         Some((path, group)) => (path, group),
         None => (rest, ""),
     };
     let (resource, subresource) = match path.split_once('/') {
-        Some((_, "")) => return Err("nothing follows '/'".into()),
+        Some((_, "")) => return Err("missing subresource after '/'".into()),
         Some((resource, subresource)) => (resource, subresource),
         None => (path, ""),
     };
     if resource.is_empty() {
-        return Err("it names no resource".into());
+        return Err("missing resource".into());
     }
     for part in [resource, subresource] {
         if !part.is_empty() && part != "*" {
@@ -80,7 +82,10 @@ fn verb(text: &str) -> Result<Verb, String> {
         .find(|verb| verb.as_str() == text)
         .ok_or_else(|| {
             let known: Vec<&str> = Verb::ALL.iter().map(|verb| verb.as_str()).collect();
-            format!("{text:?} is no verb; there are {} and *", known.join(", "))
+            format!(
+                "unknown verb {text:?} (valid verbs: {} and *)",
+                known.join(", ")
+            )
         })
 }
 
@@ -89,7 +94,7 @@ fn word(text: &str) -> Result<(), String> {
         Ok(())
     } else {
         Err(format!(
-            "{text:?} is no name of a resource or group: lower-case letters, digits and '-'; resources are plural, as in pods"
+            "invalid resource or group name {text:?} (use lower-case letters, digits and '-'; resources are plural, such as pods)"
         ))
     }
 }

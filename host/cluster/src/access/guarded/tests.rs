@@ -19,7 +19,7 @@ fn a_new_object_may_be_protobuf() {
     assert_eq!(found_in_new(proto, labelled), Some("kperf-host.io"));
     assert_eq!(
         found_in_new("application/yaml", b"metadata: {}"),
-        Some("a text that is not JSON")
+        Some("invalid JSON")
     );
     assert_eq!(found_in_new("", b""), None);
 }
@@ -47,9 +47,9 @@ fn what_others_act_by_is_found() {
             r#"[{"op":"move","from":"/data","path":""}]"#,
             "a copy into `metadata`",
         ),
-        ("metadata: {labels: {a: b}}", "a text that is not JSON"),
+        ("metadata: {labels: {a: b}}", "invalid JSON"),
     ] {
         assert_eq!(found_in(change.as_bytes()), Some(found), "{change}");
     }
-    assert_eq!(found_in(b"\xff"), Some("bytes that are no text"));
+    assert_eq!(found_in(b"\xff"), Some("invalid UTF-8"));
 }

@@ -323,7 +323,7 @@ fn malformed_requests_are_refused_whatever_is_granted() {
         }
         let denied = result.expect_err(asked);
         assert_eq!(denied.missing, None, "{asked}");
-        assert!(denied.to_string().contains("no grant allows it"));
+        assert!(denied.to_string().contains("no grant can allow it"));
     }
 }
 
@@ -352,22 +352,22 @@ fn grants_are_read_and_written() {
         assert_eq!(grant.to_string(), text);
     }
     for (text, part) in [
-        ("", "no ':'"),
-        ("pods", "no ':'"),
-        (":pods", "\"\" is no verb"),
-        ("get,:pods", "\"\" is no verb"),
+        ("", "missing ':'"),
+        ("pods", "missing ':'"),
+        (":pods", "unknown verb \"\""),
+        ("get,:pods", "unknown verb \"\""),
         ("read:pods", "deletecollection"),
-        ("GET:pods", "\"GET\" is no verb"),
-        ("*,get:pods", "\"*\" is no verb"),
-        ("get:", "no resource"),
+        ("GET:pods", "unknown verb \"GET\""),
+        ("*,get:pods", "unknown verb \"*\""),
+        ("get:", "missing resource"),
         ("get:Pods", "lower-case"),
-        ("get:pods@", "follows '@'"),
-        ("get:pods@a/b", "cannot be a namespace"),
-        ("get:pods@*", "cannot be a namespace"),
-        ("get:pods.", "follows '.'"),
-        ("get:pods/", "follows '/'"),
+        ("get:pods@", "after '@'"),
+        ("get:pods@a/b", "invalid namespace"),
+        ("get:pods@*", "invalid namespace"),
+        ("get:pods.", "after '.'"),
+        ("get:pods/", "after '/'"),
         ("get:pods/a/b", "\"a/b\""),
-        ("get:pods.a..b", "\"\" is no name"),
+        ("get:pods.a..b", "invalid resource or group name \"\""),
         ("get:po*s", "\"po*s\""),
         ("get: pods", "\" pods\""),
     ] {
@@ -458,7 +458,7 @@ fn nothing_reaches_into_a_closed_namespace() {
         let denied = decide(&policy, &request(asked)).expect_err(asked);
         assert!(
             denied.to_string().ends_with(
-                "the namespace is that of the runner group itself, so no grant allows it"
+                "the namespace is reserved for the runner group, so no grant can allow it"
             ),
             "{denied}"
         );

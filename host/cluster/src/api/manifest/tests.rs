@@ -3,7 +3,7 @@ use super::*;
 #[test]
 fn manifests_say_what_they_lack() {
     for (text, part) in [
-        ("", "not JSON"),
+        ("", "not valid JSON"),
         ("[]", "no metadata"),
         (
             r#"{"kind":"Pod","metadata":{"name":"x"}}"#,
@@ -17,7 +17,7 @@ fn manifests_say_what_they_lack() {
         ),
         (
             r#"{"apiVersion":1,"kind":"Pod","metadata":{}}"#,
-            "apiVersion is not a text",
+            "apiVersion must be a string",
         ),
     ] {
         let failure = Manifest::parse(text).unwrap_err();

@@ -14,8 +14,9 @@ fn what_arrives_is_what_was_packed() {
             unpack(&packed, parcel.length, &parcel.sha256).unwrap(),
             bytes
         );
-        unpack(&packed, parcel.length, "0").expect_err("another digest");
-        unpack(&packed[..packed.len() / 2], parcel.length, &parcel.sha256).expect_err("half of it");
+        unpack(&packed, parcel.length, "0").expect_err("wrong digest");
+        unpack(&packed[..packed.len() / 2], parcel.length, &parcel.sha256)
+            .expect_err("truncated data");
     }
     assert!(Parcel::pack(&large).parts.len() > 1);
     assert!(Parcel::pack_in(b"abcdef", 4).parts.len() > 1);

@@ -46,17 +46,20 @@ fn lines_are_read_whatever_the_pieces() {
 #[test]
 fn what_is_no_metric_is_refused_with_its_line() {
     for (text, reason) in [
-        ("a 1\n<html>\n", "line 2: it does not begin with the name"),
+        ("a 1\n<html>\n", "line 2: expected a metric name"),
         ("a\n", "a: \"\" is not a number"),
         ("a one\n", "a: \"one\" is not a number"),
-        ("a 1 soon\n", "a: \"soon\" is not a time stamp"),
-        ("a 1 2 3\n", "a: more follows its value"),
-        ("a{b=\"c\" 1\n", "a: after label b there is no comma"),
-        ("a{b=\"c 1\n", "a: the value of label b does not end"),
-        ("a{b=c} 1\n", "a: the value of label b has no quotes"),
-        ("a{ 1\n", "a: its labels have no closing brace"),
-        ("a{b=\"\\\n", "a: the value of label b does not end"),
-        ("a 1\na 2", "line 2: the text ends within a line"),
+        ("a 1 soon\n", "a: \"soon\" is not a timestamp"),
+        ("a 1 2 3\n", "a: unexpected text after the timestamp"),
+        ("a{b=\"c\" 1\n", "a: expected a comma after label b"),
+        (
+            "a{b=\"c 1\n",
+            "a: the value of label b has no closing quote",
+        ),
+        ("a{b=c} 1\n", "a: the value of label b is not quoted"),
+        ("a{ 1\n", "a: missing closing brace after the labels"),
+        ("a{b=\"\\\n", "a: the value of label b has no closing quote"),
+        ("a 1\na 2", "line 2: unexpected end of input"),
     ] {
         let error = read(text, 5).unwrap_err().to_string();
         assert!(error.contains(reason), "{text:?}: {error}");

@@ -36,9 +36,9 @@ fn holding(metadata: &Value) -> String {
         finalizers.as_slice(),
     ) {
         (true, _) => "not deleted yet".to_owned(),
-        (false, []) => "being deleted".to_owned(),
-        (false, [one]) => format!("waits for finalizer {one}"),
-        (false, several) => format!("waits for finalizers {}", several.join(", ")),
+        (false, []) => "terminating".to_owned(),
+        (false, [one]) => format!("waiting for finalizer {one}"),
+        (false, several) => format!("waiting for finalizers {}", several.join(", ")),
     }
 }
 

@@ -60,7 +60,7 @@ pub async fn started_groups(
     for place in places {
         let namespace = session.find("v1", "Namespace", "", &place).await;
         let namespace = namespace.map_err(|failure| {
-            let message = format!("cannot see whose namespace {place} is: {failure}");
+            let message = format!("cannot determine the owner of namespace {place}: {failure}");
             ApiFailure::own(Code::Failed, message)
         })?;
         // A namespace may have been deleted since the Jobs were listed, and its groups with it.

@@ -214,7 +214,7 @@ impl Looker {
                 None => return first_failure,
                 Some(Ok(result)) => first_failure = first_failure.and(result),
                 // The task panicked. Continue with the other deletions.
-                Some(Err(error)) => tracing::error!(%error, "a deletion was lost"),
+                Some(Err(error)) => tracing::error!(%error, "deletion task failed"),
             }
         }
     }
@@ -243,7 +243,7 @@ async fn hurry_pods(cluster: &Cluster, namespace: &str, until: Instant) {
     let call = cluster.delete_collection(&pods, &all, &options);
     let until = until.min(Instant::now() + HURRY);
     if let Err(failure) = timely(until, call).await {
-        tracing::debug!(namespace, %failure, "the grace period of its pods was not shortened");
+        tracing::debug!(namespace, %failure, "cannot shorten the grace period of the namespace's pods");
     }
 }
 

@@ -17,7 +17,7 @@ pub(super) async fn timely<T>(
         Ok(result) => result,
         Err(_) => Err(ApiFailure::own(
             Code::Timeout,
-            "the time for cleaning up was over before the server answered",
+            "the cleanup timed out before the server responded",
         )),
     }
 }

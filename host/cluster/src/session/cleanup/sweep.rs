@@ -242,7 +242,7 @@ impl<'a> Sweep<'a> {
                         }
                     }
                     // The task panicked. Continue with the other kinds.
-                    Some(Err(error)) => tracing::error!(%error, "a look at a kind was lost"),
+                    Some(Err(error)) => tracing::error!(%error, "cleanup task failed"),
                 }
             }
             progress(&self.progress());
@@ -342,8 +342,8 @@ impl State {
             count => format!(" and {count} more"),
         };
         Some(format!(
-            "left alone, since the run did not create it although it has the run's label: {}{more}; remove the label \
-             {RUN_LABEL}, by which `kperf-host cleanup --run` would delete it",
+            "skipped objects that have the run label but were not created by the run: {}{more}; remove the label \
+             {RUN_LABEL}, or `kperf-host cleanup --run` will delete them",
             named.join(", ")
         ))
     }
@@ -353,12 +353,12 @@ impl State {
         let error = self.error.as_ref()?;
         match self.within.as_ref()? {
             Within::Own => Some(format!(
-                "went with the namespaces of the run, but could not be looked at: {error}"
+                "deleted with the run's namespaces, but this could not be verified: {error}"
             )),
             Within::Unknown if error.code == Code::Forbidden && self.left.is_empty() => {
                 Some(format!(
-                    "what was in the namespaces of the run went with them; whether there is more could not be looked \
-                 at: {error}"
+                    "objects in the run's namespaces were deleted with them; cannot check for objects in other \
+                     namespaces: {error}"
                 ))
             }
             _ => None,

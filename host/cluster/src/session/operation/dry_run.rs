@@ -42,8 +42,8 @@ impl Session {
             return Err(ApiFailure::own(
                 Code::Denied,
                 format!(
-                    "the run may not change the label {label} of {object}: by it the host finds what to delete, so no \
-                     grant allows it"
+                    "the run is not allowed to change the label {label} of {object}; the host uses this label to find objects \
+                     to delete, so no grant can allow it"
                 ),
             ));
         }
@@ -52,7 +52,7 @@ impl Session {
             self.allow(Verb::Delete, resource, "", namespace, name)
                 .map_err(|denied| ApiFailure {
                     message: format!(
-                        "the change gives {object} an owner, with which it would be deleted: {}",
+                        "the write adds an owner reference to {object}, which would then be deleted with that owner: {}",
                         denied.message
                     ),
                     ..denied
@@ -73,7 +73,7 @@ impl Session {
             None => Err(ApiFailure::own(
                 Code::Conflict,
                 format!(
-                    "{object} has no version that could be changed; look whether it is still there"
+                    "cannot modify {object}: it has no resource version; check that it still exists"
                 ),
             )),
         }

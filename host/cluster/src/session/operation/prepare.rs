@@ -144,12 +144,12 @@ impl Session {
             Change::Update => Verb::Update,
             _ => {
                 return Err(ApiFailure::invalid(
-                    "a subresource cannot be applied: create, update or patch it",
+                    "server-side apply is not supported for subresources; use create, update or patch",
                 ));
             }
         };
         self.allow(verb, &resource, subresource, namespace, name)?;
-        let body = checked_json("a manifest", &operation.body)?;
+        let body = checked_json("manifest", &operation.body)?;
         let prepared = match verb {
             Verb::Create => {
                 Prepared::create_subresource(&resource, namespace, name, subresource, body)?
@@ -175,7 +175,7 @@ impl Session {
         let (namespace, name) = (&operation.namespace, &operation.name);
         let subresource = &operation.subresource;
         self.allow(Verb::Patch, &resource, subresource, namespace, name)?;
-        let body = checked_json("a patch", &operation.body)?;
+        let body = checked_json("patch", &operation.body)?;
         let prepared = Prepared::patch(&resource, namespace, name, subresource, patch_type, body)?;
         let ready = Ready {
             // JSON Patch operations that append to a list are not idempotent.
@@ -245,7 +245,7 @@ impl Session {
 /// Parses and re-serialises JSON, because parsers disagree about duplicate keys.
 fn checked_json(what: &str, text: &str) -> Result<String, ApiFailure> {
     let parsed: Value = serde_json::from_str(text)
-        .map_err(|error| ApiFailure::invalid(format!("{what} is not JSON: {error}")))?;
+        .map_err(|error| ApiFailure::invalid(format!("{what} is not valid JSON: {error}")))?;
     Ok(parsed.to_string())
 }
 
@@ -263,7 +263,7 @@ fn agree(operation: &Operation, manifest: &Manifest) -> Result<(), ApiFailure> {
     ] {
         if !said.is_empty() && said != carried {
             return Err(ApiFailure::invalid(format!(
-                "the operation says {said:?}, but its manifest's {field} is {carried:?}"
+                "the operation specifies {said:?}, but its manifest's {field} is {carried:?}"
             )));
         }
     }

@@ -94,7 +94,7 @@ impl Rotating {
                         failing = true;
                         drop(current);
                         tracing::warn!(
-                            "credentials were not renewed, the last ones stay in use: {message}"
+                            "cannot refresh credentials, continuing with the previous ones: {message}"
                         );
                     }
                     Err(_) => {}
@@ -105,7 +105,7 @@ impl Rotating {
             .name("credentials".into())
             .spawn(renew)
         {
-            tracing::warn!("credentials will not be renewed: no thread: {error}");
+            tracing::warn!("credentials will not be refreshed: cannot start a thread: {error}");
         }
         Self { current, refusals }
     }
@@ -171,7 +171,7 @@ impl TokenFile {
         if token.is_empty() {
             return Err(unusable("is empty"));
         }
-        bearer(token).map_err(|_| unusable("does not hold one token on one line"))
+        bearer(token).map_err(|_| unusable("must contain exactly one token on one line"))
     }
 }
 

@@ -349,10 +349,10 @@ async fn an_exec_plugin_with_a_certificate() {
         json_text(&certificate),
         json_text(&key)
     ));
-    home.file("answer", &json);
+    home.file("credential.json", &json);
     let plugin = home.script(
         "plugin",
-        &format!("cat {}/answer", home.directory.path().display()),
+        &format!("cat {}/credential.json", home.directory.path().display()),
     );
     let resolved = home
         .kubeconfig(&config(INSECURE, &exec(&plugin, "")), None)
@@ -572,7 +572,7 @@ async fn settings_that_cannot_be_used() {
         (
             "server: 'https://a?x=y', insecure-skip-tls-verify: true",
             "",
-            "has a query",
+            "must not contain a query",
         ),
         (
             "server: 'https://a', certificate-authority-data: '%%'",
@@ -582,7 +582,7 @@ async fn settings_that_cannot_be_used() {
         (
             "server: 'https://a', certificate-authority-data: aGVsbG8=",
             "",
-            "certificate-authority-data: holds no certificate",
+            "certificate-authority-data: contains no PEM-encoded certificate",
         ),
         (
             "server: 'https://a', certificate-authority: nowhere.pem",
@@ -592,7 +592,7 @@ async fn settings_that_cannot_be_used() {
         (
             "server: 'https://a', certificate-authority: junk.pem",
             "",
-            "junk.pem holds no certificate",
+            "junk.pem contains no PEM-encoded certificate",
         ),
         (
             &format!("{INSECURE}, tls-server-name: 'a b'"),
@@ -638,7 +638,7 @@ async fn settings_that_cannot_be_used() {
         (
             INSECURE,
             "exec: {command: s3cret-value, interactiveMode: s3cret-value}",
-            "user \"u\": exec.interactiveMode: has a value that is not possible",
+            "user \"u\": exec.interactiveMode: has an invalid value",
         ),
     ] {
         let message = home
@@ -855,7 +855,10 @@ fn kubeconfigs_are_merged_as_kubectl_merges_them() {
         assert_eq!(config.auth_info.username, text("username"), "{texts}");
         assert_eq!(config.auth_info.impersonate, text("as"), "{texts}");
     }
-    assert!(usable * 3 > SEEDS, "only {usable} of {SEEDS} name a server");
+    assert!(
+        usable * 3 > SEEDS,
+        "only {usable} of {SEEDS} kubeconfigs specify a server"
+    );
 }
 
 #[tokio::test]
@@ -941,7 +944,7 @@ async fn a_server_given_by_flags() {
             change(&|flags| {
                 (flags.token, flags.token_file) = (Some(SECRET.into()), Some("x".into()))
             }),
-            "--token: cannot be given together",
+            "--token: cannot be used together",
         ),
         (
             change(&|flags| {

@@ -11,12 +11,12 @@ fn equal_texts_are_one() {
 #[test]
 fn what_nobody_holds_is_forgotten() {
     let mut interner = Interner::new(usize::MAX);
-    let kept = interner.get("kept").unwrap();
+    let kept = interner.get("retained").unwrap();
     for i in 0..100_000 {
         interner.get(&i.to_string()).unwrap();
     }
     assert!(interner.texts.len() <= FIRST_SWEEP + 1);
-    assert!(Arc::ptr_eq(&kept, &interner.get("kept").unwrap()));
+    assert!(Arc::ptr_eq(&kept, &interner.get("retained").unwrap()));
 }
 
 #[test]

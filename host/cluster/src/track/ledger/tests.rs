@@ -65,7 +65,7 @@ fn conditions(ready: &str) -> Value {
     json!({"node": "n-1", "conditions": [
         {"status": "True", "type": "Other", "lastTransitionTime": "2020-01-01T00:00:00Z"},
         {"lastTransitionTime": "2026-01-02T03:04:06.5+00:00", "status": ready, "type": "Ready"},
-        {"type": "Ready", "status": "never looked at"},
+        {"type": "Ready", "status": "ignored duplicate"},
     ]})
 }
 
@@ -286,7 +286,7 @@ fn garbage_changes_nothing() {
         b"{}".to_vec(),
         b"\xff\xfe".to_vec(),
         [&good[..], b"x"].concat(),
-        line("NEWS", &pod(1, 1, &json!({}))),
+        line("UNKNOWN", &pod(1, 1, &json!({}))),
         line("ADDED", &json!(3)),
         line("ADDED", &json!({"metadata": {"uid": uid(1)}})),
         br#"{"object":{}}"#.to_vec(),
@@ -462,17 +462,18 @@ fn pods_that_find_no_node_are_counted_with_the_schedulers_reason() {
     }]});
     let bound = json!({"conditions": [{"type": "PodScheduled", "status": "True"}]});
     for (number, kind, status, said) in [
-        (1, "ADDED", &waits, Some("1 pod finds")),
-        (2, "ADDED", &waits, Some("2 pods find")),
-        (2, "MODIFIED", &waits, Some("2 pods find")),
-        (2, "MODIFIED", &bound, Some("1 pod finds")),
+        (1, "ADDED", &waits, Some("1 pod is")),
+        (2, "ADDED", &waits, Some("2 pods are")),
+        (2, "MODIFIED", &waits, Some("2 pods are")),
+        (2, "MODIFIED", &bound, Some("1 pod is")),
         (1, "DELETED", &waits, None),
     ] {
         ledger
             .event(&line(kind, &pod(number, 1, status)), 1)
             .unwrap();
-        let said =
-            said.map(|pods| format!("{pods} no node: 0/3 nodes are available: 3 Insufficient cpu"));
+        let said = said.map(|pods| {
+            format!("{pods} unschedulable: 0/3 nodes are available: 3 Insufficient cpu")
+        });
         assert_eq!(ledger.counts().without_node(), said);
     }
 }

@@ -41,7 +41,7 @@ fn fields_and_picks() {
 #[test]
 fn errors_name_the_path_and_the_form() {
     for (text, part) in [
-        ("status/phase", "begin with '/'"),
+        ("status/phase", "start with '/'"),
         ("/a~2b", "~0"),
         ("/a~", "~0"),
         ("/c/[type=Ready", "closing"),

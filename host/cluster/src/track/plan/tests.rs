@@ -14,9 +14,9 @@ fn errors_name_milestone_check_and_path() {
     for (check, part) in [
         (
             Check::new("status", Op::Exists, Value::Null),
-            "begin with '/'",
+            "start with '/'",
         ),
-        (Check::new("/a", Op::Exists, json!(1)), "takes no value"),
+        (Check::new("/a", Op::Exists, json!(1)), "expected no value"),
         (Check::new("/a", Op::Equals, Value::Null), "absent"),
         (Check::new("/a", Op::OneOf, json!("x")), "array"),
         (Check::new("/a", Op::OneOf, json!([])), "array"),
@@ -27,7 +27,7 @@ fn errors_name_milestone_check_and_path() {
         ),
         (
             Check::new("/a", Op::EqualsField, json!("b")),
-            "begin with '/'",
+            "start with '/'",
         ),
     ] {
         let (path, op) = (check.path.clone(), check.op.to_string());

@@ -44,5 +44,5 @@ fn names_cannot_lead_elsewhere() {
     spec.namespaced = false;
     spec.namespace = Some("ns".into());
     let error = Collection::new(&spec).unwrap_err().to_string();
-    assert!(error.contains("no namespace"), "{error}");
+    assert!(error.contains("cluster-scoped"), "{error}");
 }

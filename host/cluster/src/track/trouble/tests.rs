@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 fn troubles_are_told_from_coming_up() {
-    let waiting = |reason: &str| json!({"containerStatuses": [{"state": {"waiting": {"reason": reason, "message": "why"}}}]});
+    let waiting = |reason: &str| json!({"containerStatuses": [{"state": {"waiting": {"reason": reason, "message": "details"}}}]});
     let crash = json!({"containerStatuses": [{
         "state": {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off"}},
         "lastState": {"terminated": {"exitCode": 2, "message": "no config\n"}},
@@ -25,15 +25,15 @@ fn troubles_are_told_from_coming_up() {
         ),
         (
             waiting("ImagePullBackOff"),
-            Some("p: ImagePullBackOff (why)"),
+            Some("p: ImagePullBackOff (details)"),
         ),
         (
             waiting("CreateContainerConfigError"),
-            Some("p: CreateContainerConfigError (why)"),
+            Some("p: CreateContainerConfigError (details)"),
         ),
         (
             crash,
-            Some("p: CrashLoopBackOff (it ended with exit code 2: no config; back-off)"),
+            Some("p: CrashLoopBackOff (exited with code 2: no config; back-off)"),
         ),
         (unschedulable, Some("p: Unschedulable (0/2 nodes)")),
         (
@@ -42,7 +42,7 @@ fn troubles_are_told_from_coming_up() {
         ),
         (
             json!({"containerStatuses": [{"state": {"terminated": {"exitCode": 137, "reason": "OOMKilled"}}}]}),
-            Some("p: OOMKilled (it ended with exit code 137)"),
+            Some("p: OOMKilled (exited with code 137)"),
         ),
     ] {
         let found = trouble(&json!({"metadata": {"name": "p"}, "status": status}));

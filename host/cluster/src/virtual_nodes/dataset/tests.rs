@@ -17,7 +17,7 @@ fn what_cannot_be_is_said() {
         change(&mut spec);
         spec.validate().unwrap_err().to_string()
     };
-    assert!(why(|s| s.name = "A".into()).contains("cannot be the name"));
+    assert!(why(|s| s.name = "A".into()).contains("invalid set name"));
     assert!(why(|s| s.total = 0).contains("total"));
     assert!(why(|s| s.size = 0).contains("size"));
     assert!(why(|s| s.size = 2 << 20).contains("too large"));

@@ -77,15 +77,16 @@ pub async fn add(
     let namespace = &spec.namespace;
     let what = match (is_new, done) {
         (false, _) if failure.message.contains(UNCHANGEABLE) => {
-            format!("{what}: those that are there cannot be changed; delete the set first")
+            format!("{what}: existing pods are immutable; delete the set first")
         }
-        (false, _) => format!("{what}: {done} are done, then"),
+        (false, _) => format!("{what} stopped after {}", kperf_text::count(done, "object")),
         (true, 0) if remove_if_empty(cluster, namespace).await == Ok(true) => {
-            format!("{what} (namespace {namespace}, made for them, is removed again)")
+            format!("{what} (the newly created namespace {namespace} was removed)")
         }
         (true, _) => {
             format!(
-                "{what}: {done} are done in namespace {namespace}, which is new and stays; then"
+                "{what} stopped after {} (the newly created namespace {namespace} was not removed)",
+                kperf_text::count(done, "object")
             )
         }
     };
@@ -94,7 +95,10 @@ pub async fn add(
 
 /// Deletes a set, and returns the number of objects that it had. `progress` receives the number of deleted objects and
 /// the total. Requires a tokio runtime.
-#[allow(clippy::too_many_arguments, reason = "whose, where, which, how fast")]
+#[allow(
+    clippy::too_many_arguments,
+    reason = "the arguments identify the cluster and the set, and configure the rate"
+)]
 pub async fn delete(
     cluster: &Cluster,
     kind: DataKind,
@@ -136,7 +140,10 @@ pub async fn delete(
     .await
     .map_err(DataError::api(&what))?;
     let done = outcome.succeeded;
-    let failed = DataError::api(format!("{what}: {done} are done, then"));
+    let failed = DataError::api(format!(
+        "{what} stopped after {}",
+        kperf_text::count(done, "object")
+    ));
     outcome.error.map(failed).map_or(Ok(done), Err)
 }
 

@@ -37,7 +37,7 @@ const POLL: Duration = Duration::from_millis(500);
 const SLOWEST_POLL: Duration = Duration::from_secs(3);
 /// If no node becomes ready for this long, the controller pods are inspected for the cause.
 const SILENCE: Duration = Duration::from_secs(15);
-const LOOKING: &str = "looking at nodes";
+const LOOKING: &str = "listing nodes";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Added {
@@ -145,7 +145,7 @@ impl<'a> Adding<'a> {
         let foreign = |what: String| PoolError::Foreign {
             name: spec.name.clone(),
             what,
-            advice: "choose another name, or remove it with what made it",
+            advice: "choose another name, or delete the object with the tool that created it",
         };
         let mut existed = false;
         let wide = cluster_wide(&spec.name);
@@ -203,9 +203,7 @@ impl<'a> Adding<'a> {
             if Instant::now() >= self.deadline {
                 return Err(PoolError::Left {
                     name: self.spec.name.clone(),
-                    left: format!(
-                        "the namespace {NAMESPACE} of earlier pools, which is being deleted"
-                    ),
+                    left: format!("the namespace {NAMESPACE} of earlier pools"),
                     within: self.options.timeout,
                 });
             }
@@ -370,7 +368,8 @@ impl<'a> Adding<'a> {
             why: match seen.leaving {
                 0 => said,
                 leaving => format!(
-                    "{leaving} are being deleted and do not go, {} for example (see its finalizers); {said}",
+                    "{} stuck terminating, for example {} (check its finalizers); {said}",
+                    kperf_text::count_as(leaving, "node is", "nodes are"),
                     seen.one_leaving
                 ),
             },
@@ -393,20 +392,23 @@ impl<'a> Adding<'a> {
         let scope = Scope::namespace(NAMESPACE).labels(super::names::ours_of(&self.spec.name));
         let pods = match self.session.list("v1", "Pod", &scope).await {
             Ok(pods) => pods,
-            Err(failure) => return format!("its controllers cannot be looked at: {failure}"),
+            Err(failure) => return format!("cannot list the controller pods: {failure}"),
         };
         if pods.is_empty() {
-            return format!("no controller of it has a pod in {NAMESPACE}");
+            return format!("no controller pods found in namespace {NAMESPACE}");
         }
         let mut troubles = BTreeSet::new();
         for pod in &pods {
             troubles.extend(why_not(pod));
         }
         if troubles.is_empty() {
-            format!("its controllers run; see their logs in {NAMESPACE}")
+            format!("the controllers are running; check their logs in namespace {NAMESPACE}")
         } else {
             let shown: Vec<String> = troubles.into_iter().take(3).collect();
-            format!("controllers in {NAMESPACE}: {}", shown.join("; "))
+            format!(
+                "controller pods in namespace {NAMESPACE}: {}",
+                shown.join("; ")
+            )
         }
     }
 }

@@ -50,7 +50,9 @@ pub async fn claim(
         let unstopped = Session::upkeep(cluster.clone(), Stop::new());
         let released = tokio::time::timeout(RELEASE_WITHIN, shared::release(&unstopped)).await;
         if !matches!(released, Ok(Ok(()))) {
-            tracing::warn!("what node pools share may be left, and goes with the next pool");
+            tracing::warn!(
+                "cannot clean up the objects shared by node pools; they will be deleted together with the next pool"
+            );
         }
     }
     made
@@ -72,7 +74,7 @@ impl Adding<'_> {
 
     /// Creates the pool's record, which must not exist yet.
     async fn record(&self, run: &RunId) -> Result<(), PoolError> {
-        let what = "making the record";
+        let what = "creating the nodepool's ConfigMap";
         let token = claim_token();
         let mut record = controller::record(self.spec)?;
         record["metadata"]["annotations"] = json!({CLAIM_ANNOTATION: token});

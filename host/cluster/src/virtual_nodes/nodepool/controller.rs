@@ -56,7 +56,7 @@ fn labels(spec: &PoolSpec) -> Value {
 pub(super) fn record(spec: &PoolSpec) -> Result<Value, PoolError> {
     let text = serde_json::to_string(spec).map_err(|error| {
         PoolError::Invalid(format!(
-            "nodepool {} cannot be written down: {error}",
+            "cannot serialise the spec of nodepool {}: {error}",
             spec.name
         ))
     })?;

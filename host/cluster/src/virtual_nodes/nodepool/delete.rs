@@ -99,7 +99,7 @@ impl Deleting<'_> {
 
     async fn recorded_names(&self) -> Result<HashSet<String>, PoolError> {
         let record = self.session.find("v1", "ConfigMap", NAMESPACE, self.name);
-        let failed = |failure| self.failed("reading the record", failure);
+        let failed = |failure| self.failed("reading its ConfigMap", failure);
         let Some(record) = record.await.map_err(failed)? else {
             return Ok(HashSet::new());
         };
@@ -141,9 +141,9 @@ impl Deleting<'_> {
                 names.extend(seen.iter().cloned());
                 return Ok(seen.len() as u64);
             }
-            self.tell(left, "nodes");
+            self.tell(left, "node");
             self.delete_collection(&resource, &ours, what).await?;
-            self.pause(left, "nodes").await?;
+            self.pause(left, "node").await?;
         }
     }
 
@@ -158,7 +158,7 @@ impl Deleting<'_> {
                 }
             })
             .await
-            .map_err(|failure| self.failed("looking at nodes", failure))
+            .map_err(|failure| self.failed("listing nodes", failure))
     }
 
     /// Deletes the pods that are bound to these nodes. Polls until none remain, because the scheduler may have been
@@ -188,10 +188,10 @@ impl Deleting<'_> {
                 return Ok(removed.len() as u64);
             }
             let left = found.len() as u64;
-            self.tell(left, "pods");
+            self.tell(left, "pod");
             removed.extend(found.keys().cloned());
             self.kill(&resource, found).await?;
-            self.pause_for(poll, left, "pods").await?;
+            self.pause_for(poll, left, "pod").await?;
             poll = (poll * 2).min(SLOWEST_POLL);
         }
     }
@@ -256,7 +256,7 @@ impl Deleting<'_> {
                 there => there.map_err(|failure| self.failed(what, failure))?,
             };
             if !is_of(self.name, &there["metadata"]) {
-                tracing::warn!("{kind} {name} stays: it was not made by kperf-host");
+                tracing::warn!("not deleting {kind} {name}: it was not created by kperf-host");
                 continue;
             }
             let options = DeleteOptions {
@@ -298,9 +298,9 @@ impl Deleting<'_> {
                     break;
                 }
                 existed = true;
-                self.tell(left, "objects of its controllers");
+                self.tell(left, "controller object");
                 self.delete_collection(&resource, &here, what).await?;
-                self.pause(left, "objects of its controllers").await?;
+                self.pause(left, "controller object").await?;
             }
         }
         Ok(existed)
@@ -329,12 +329,12 @@ impl Deleting<'_> {
         self.session
             .resource(api_version, kind)
             .await
-            .map_err(|failure| self.failed("asking what the server serves", failure))
+            .map_err(|failure| self.failed("running API discovery", failure))
     }
 
     fn tell(&self, left: u64, what: &str) {
         (self.progress)(&PoolEvent::Deleting {
-            left: format!("{left} {what}"),
+            left: kperf_text::count(left, what),
         });
     }
 
@@ -342,7 +342,7 @@ impl Deleting<'_> {
         PoolError::Foreign {
             name: self.name.to_owned(),
             what,
-            advice: "remove it with what made it (`kperf vc nodepool delete`)",
+            advice: "delete it with the tool that created it (`kperf vc nodepool delete`)",
         }
     }
 
@@ -359,7 +359,7 @@ impl Deleting<'_> {
         if Instant::now() >= self.deadline {
             return Err(PoolError::Left {
                 name: self.name.to_owned(),
-                left: format!("{left} {what}"),
+                left: kperf_text::count(left, what),
                 within: self.options.timeout,
             });
         }

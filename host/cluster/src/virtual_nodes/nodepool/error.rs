@@ -11,7 +11,7 @@ pub enum PoolError {
     Invalid(String),
     /// A pool with the same name has a different spec.
     #[error(
-        "nodepool {name} already exists, with {difference}; give it the same shape, or delete it first (`vc nodepool delete {}`)",
+        "nodepool {name} already exists with {difference}; use the same settings, or delete it first (`vc nodepool delete {}`)",
         kperf_text::word(name)
     )]
     Exists {
@@ -21,12 +21,12 @@ pub enum PoolError {
     },
     /// Objects of a pool with this name exist, and may be in use.
     #[error(
-        "there is a node pool {name} already; it may be in use. If it was left by an earlier run, `kperf-host vc nodepool delete {}` removes it",
+        "nodepool {name} already exists and may be in use; if an earlier run left it, delete it with `kperf-host vc nodepool delete {}`",
         kperf_text::word(name)
     )]
     Taken { name: String },
     /// An object that kperf-host did not create has the pool's name.
-    #[error("nodepool {name}: {what} is there already and was not made by kperf-host; {advice}")]
+    #[error("nodepool {name}: {what} already exists and was not created by kperf-host; {advice}")]
     Foreign {
         name: String,
         /// For example `node example-0`.
@@ -35,7 +35,8 @@ pub enum PoolError {
     },
     /// Not all nodes became ready in time. Created objects remain.
     #[error(
-        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {why}. It stays as it is: the same command again goes on, `vc nodepool delete {}` removes it",
+        "nodepool {name}: {ready} of {total} nodes are ready after {} s; {why}. The pool was not deleted: \
+         run the same command again to continue, or delete it with `vc nodepool delete {}`",
         within.as_secs_f64(),
         kperf_text::word(name)
     )]
@@ -47,7 +48,7 @@ pub enum PoolError {
         why: String,
     },
     #[error(
-        "nodepool {name}: after {} s there is still {left}; the same command again goes on",
+        "nodepool {name}: timed out after {} s waiting for the deletion of {left}; run the same command again to continue",
         within.as_secs_f64()
     )]
     Left {
@@ -58,7 +59,7 @@ pub enum PoolError {
     },
     /// Created objects remain.
     #[error(
-        "nodepool {name}: interrupted; the same command again goes on, `vc nodepool delete {}` removes it",
+        "nodepool {name}: interrupted; run the same command again to continue, or delete the pool with `vc nodepool delete {}`",
         kperf_text::word(name)
     )]
     Interrupted { name: String },

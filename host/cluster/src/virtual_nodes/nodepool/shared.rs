@@ -53,7 +53,7 @@ pub(super) async fn ensure(session: &Session) -> Result<(), PoolError> {
         let there = match session.find(&api_version, &kind, "", &name).await {
             // API servers without Priority and Fairness are supported too.
             Err(failure) if is_unserved(&failure) => {
-                tracing::debug!(%failure, "no priority level for the controllers");
+                tracing::debug!(%failure, "APF is not available; skipping the priority level for the controllers");
                 continue;
             }
             there => there.map_err(what())?,
@@ -89,7 +89,7 @@ pub(super) async fn release(session: &Session) -> Result<(), PoolError> {
     };
     released
         .await
-        .map_err(PoolError::api("what the pools shared"))
+        .map_err(PoolError::api("deleting the objects shared by node pools"))
 }
 
 async fn remove(

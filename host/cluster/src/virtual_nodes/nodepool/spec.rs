@@ -80,7 +80,7 @@ impl PoolSpec {
         }
         if self.nodes > MAX_NODES {
             return invalid(format!(
-                "invalid count={}; at most {MAX_NODES} nodes in a pool",
+                "invalid count={}; a pool can have at most {MAX_NODES} nodes",
                 self.nodes
             ));
         }
@@ -88,23 +88,23 @@ impl PoolSpec {
             return invalid(format!("required max pods > 0, but got {}", self.max_pods));
         }
         if self.nodes_per_controller == 0 {
-            return invalid("a controller must play at least one node, but got 0".to_owned());
+            return invalid("nodes per controller must be at least 1, but got 0".to_owned());
         }
         if self.kwok_image.is_empty() {
-            return invalid("the image of the controllers is empty".to_owned());
+            return invalid("the controller image must not be empty".to_owned());
         }
         for (key, value) in &self.node_labels {
             check_label(key, value)
                 .map_err(|why| PoolError::Invalid(format!("node label {key}={value}: {why}")))?;
             if [TYPE_LABEL, POOL_LABEL, CONTROLLER_LABEL, OWNER_LABEL].contains(&key.as_str()) {
                 return invalid(format!(
-                    "node label {key}={value}: the label is what pools are found by"
+                    "node label {key}={value}: this label is reserved for identifying pools"
                 ));
             }
         }
         for (key, values) in &self.affinity {
             if values.is_empty() {
-                return invalid(format!("affinity {key}: no value is given"));
+                return invalid(format!("affinity {key}: expected at least one value"));
             }
             for value in values {
                 check_label(key, value)
@@ -159,7 +159,7 @@ pub(super) fn check_name(name: &str) -> Result<(), PoolError> {
         "name can't contain -controller as suffix".to_owned()
     } else if name.len() > MAX_NAME || !is_namespace(name) {
         format!(
-            "{name:?} cannot be the name of a nodepool: at most {MAX_NAME} lower-case letters, digits and '-', with a letter or digit at both ends"
+            "invalid nodepool name {name:?}: use at most {MAX_NAME} lower-case letters, digits and '-', and start and end with a letter or digit"
         )
     } else {
         return Ok(());
@@ -171,9 +171,9 @@ fn check_label(key: &str, value: &str) -> Result<(), &'static str> {
     let (prefix, name) = key.rsplit_once('/').unwrap_or(("example.io", key));
     let is_domain = prefix.len() <= 253 && prefix.split('.').all(is_namespace);
     if !is_domain || !is_label_value(name) {
-        Err("the key is no label's")
+        Err("invalid label key")
     } else if !value.is_empty() && !is_label_value(value) {
-        Err("the value is no label's")
+        Err("invalid label value")
     } else {
         Ok(())
     }

@@ -155,7 +155,7 @@ fn an_outage_is_named_only_if_the_server_could_not_be_dialled() {
     let mut dropping = result(&counters, Duration::ZERO, Duration::ZERO);
     for (error, said) in [
         ("connection/connection reset by peer", "add clients"),
-        ("connection/connection refused", "could not be reached"),
+        ("connection/connection refused", "unreachable"),
     ] {
         dropping.series[0].errors.insert(error.into(), 1);
         let verdict = self_check(&dropping, &plan(OPEN));

@@ -23,7 +23,11 @@ struct Witness(Rc<RefCell<Told>>);
 impl Receiver for Witness {
     fn head(&mut self, response: &Response<'_>) {
         let mut told = self.0.borrow_mut();
-        assert_eq!(*told, Told::default(), "headers come first, and once");
+        assert_eq!(
+            *told,
+            Told::default(),
+            "headers must arrive first, and only once"
+        );
         told.status = Some(response.status);
         let _ = response.header("retry-after");
     }
@@ -36,7 +40,7 @@ impl Receiver for Witness {
 
     fn end(self, end: StreamEnd) {
         let before = self.0.borrow_mut().end.replace(end);
-        assert_eq!(before, None, "there is one end");
+        assert_eq!(before, None, "a stream must end only once");
     }
 }
 

@@ -535,7 +535,7 @@ impl<R: Receiver> Machine<R> {
                     .checked_sub(1 + usize::from(padding))
                     .ok_or(broken(
                         ErrorCode::PROTOCOL_ERROR,
-                        "padding longer than its frame",
+                        "padding exceeds the frame length",
                     ))?;
                 (usize::from(padding), left, rest)
             }
@@ -556,7 +556,10 @@ impl<R: Receiver> Machine<R> {
         let bytes = header.payload_bytes as i64;
         self.window -= bytes;
         if self.window < 0 {
-            return violation(ErrorCode::FLOW_CONTROL_ERROR, "more DATA than the window");
+            return violation(
+                ErrorCode::FLOW_CONTROL_ERROR,
+                "DATA exceeds the connection window",
+            );
         }
         if self.window < REFILL_BYTES {
             let more = (WINDOW_BYTES - self.window) as u32;
@@ -575,7 +578,7 @@ impl<R: Receiver> Machine<R> {
         };
         stream.window -= bytes;
         if stream.window < 0 {
-            let why = "more DATA than the window of the stream";
+            let why = "DATA exceeds the stream window";
             self.abort(id, broken(ErrorCode::FLOW_CONTROL_ERROR, why));
         } else if stream.window < REFILL_BYTES && !stream.is_slow && !header.has(flag::END_STREAM) {
             let more = (WINDOW_BYTES - stream.window) as u32;
@@ -621,7 +624,7 @@ impl<R: Receiver> Machine<R> {
             return;
         };
         if !stream.has_head {
-            let why = "a body before its headers";
+            let why = "DATA before the response headers";
             return self.abort(id, broken(ErrorCode::PROTOCOL_ERROR, why));
         }
         stream.received += piece.len() as u64;
@@ -643,7 +646,7 @@ impl<R: Receiver> Machine<R> {
         let end = if !stream.has_head {
             StreamEnd::Malformed(broken(
                 ErrorCode::PROTOCOL_ERROR,
-                "an end before the headers",
+                "stream ended before the response headers",
             ))
         } else if stream.announced.is_some_and(|all| stream.received != all) {
             StreamEnd::WrongLength
@@ -663,7 +666,7 @@ impl<R: Receiver> Machine<R> {
             None => Ok(()),
             Some(_) => violation(
                 ErrorCode::PROTOCOL_ERROR,
-                "another frame within a header block",
+                "unexpected frame inside a header block",
             ),
         }
     }
@@ -671,7 +674,7 @@ impl<R: Receiver> Machine<R> {
     /// Checks that a stream was opened. Only this client opens streams, and client streams have odd IDs.
     fn expect_opened(&self, id: u32) -> Result<(), Violation> {
         if id.is_multiple_of(2) || id >= self.next_stream {
-            violation(ErrorCode::PROTOCOL_ERROR, "a frame on an idle stream")
+            violation(ErrorCode::PROTOCOL_ERROR, "frame on an idle stream")
         } else {
             Ok(())
         }
@@ -713,7 +716,7 @@ impl<R: Receiver> Machine<R> {
         }
         let bytes = block.len().checked_sub(padding).ok_or(broken(
             ErrorCode::PROTOCOL_ERROR,
-            "padding longer than its frame",
+            "padding exceeds the frame length",
         ))?;
         block = block.get(..bytes).unwrap_or_default();
         let is_end = header.has(flag::END_STREAM);
@@ -731,19 +734,19 @@ impl<R: Receiver> Machine<R> {
 
     fn continuation(&mut self, header: Header, payload: &[u8]) -> Result<(), Violation> {
         let Some(mut block) = self.block.take() else {
-            return violation(ErrorCode::PROTOCOL_ERROR, "CONTINUATION of nothing");
+            return violation(ErrorCode::PROTOCOL_ERROR, "CONTINUATION without HEADERS");
         };
         if block.stream != header.stream {
             return violation(
                 ErrorCode::PROTOCOL_ERROR,
-                "CONTINUATION of another stream's headers",
+                "CONTINUATION on the wrong stream",
             );
         }
         block.frames += 1;
         if block.frames > MAX_BLOCK_FRAMES || block.bytes.len() + payload.len() > MAX_BLOCK_BYTES {
             return violation(
                 ErrorCode::ENHANCE_YOUR_CALM,
-                "a header block of more than 256 KiB or 64 frames",
+                "header block exceeds 256 KiB or 64 frames",
             );
         }
         block.bytes.extend_from_slice(payload);
@@ -756,7 +759,7 @@ impl<R: Receiver> Machine<R> {
 
     /// Processes a complete header block: an informational response, response headers, or trailers.
     fn block(&mut self, id: u32, is_end: bool, block: &[u8]) -> Result<(), Violation> {
-        let why = "a header block that cannot be read";
+        let why = "cannot decode the header block";
         let not_readable = broken(ErrorCode::COMPRESSION_ERROR, why);
         let Some(stream) = self.streams.get_mut(&id) else {
             return Ok(());
@@ -766,7 +769,7 @@ impl<R: Receiver> Machine<R> {
             if is_end {
                 self.complete(id);
             } else {
-                let why = "trailers that do not end the stream";
+                let why = "trailers without END_STREAM";
                 self.abort(id, broken(ErrorCode::PROTOCOL_ERROR, why));
             }
             return Ok(());
@@ -774,13 +777,13 @@ impl<R: Receiver> Machine<R> {
         let Ok(response) = Response::parse(block) else {
             hpack::check(block).map_err(|_| not_readable)?;
             // The block can be decoded, but is not a valid response.
-            let why = "response headers without a status or with two lengths";
+            let why = "response headers without a status or with conflicting content-length";
             self.abort(id, broken(ErrorCode::PROTOCOL_ERROR, why));
             return Ok(());
         };
         if (100..200).contains(&response.status) {
             if is_end {
-                let why = "an informational response that ends the stream";
+                let why = "informational response with END_STREAM";
                 self.abort(id, broken(ErrorCode::PROTOCOL_ERROR, why));
             }
             return Ok(());
@@ -798,7 +801,7 @@ impl<R: Receiver> Machine<R> {
 
     fn rst_stream(&mut self, header: Header, payload: &[u8]) -> Result<(), Violation> {
         self.expect_opened(header.stream)?;
-        let code = fixed_u32(payload, "RST_STREAM of a wrong size")?;
+        let code = fixed_u32(payload, "invalid RST_STREAM length")?;
         let id = header.stream;
         let Some(stream) = self.streams.get(&id) else {
             return Ok(());
@@ -832,14 +835,14 @@ impl<R: Receiver> Machine<R> {
         }
         let (settings, rest) = payload.as_chunks::<6>();
         if !rest.is_empty() {
-            return violation(ErrorCode::FRAME_SIZE_ERROR, "SETTINGS of a wrong size");
+            return violation(ErrorCode::FRAME_SIZE_ERROR, "invalid SETTINGS length");
         }
         let mut is_window_changed = false;
         for &[n0, n1, v0, v1, v2, v3] in settings {
             let value = u32::from_be_bytes([v0, v1, v2, v3]);
             match u16::from_be_bytes([n0, n1]) {
                 setting::ENABLE_PUSH if value != 0 => {
-                    return violation(ErrorCode::PROTOCOL_ERROR, "a server that enables push");
+                    return violation(ErrorCode::PROTOCOL_ERROR, "server enabled push");
                 }
                 setting::MAX_CONCURRENT_STREAMS => self.max_streams = value,
                 setting::INITIAL_WINDOW_SIZE => {
@@ -849,7 +852,7 @@ impl<R: Receiver> Machine<R> {
                 setting::MAX_FRAME_SIZE => {
                     let bytes = value as usize;
                     if !(DEFAULT_MAX_FRAME_BYTES..1 << 24).contains(&bytes) {
-                        return violation(ErrorCode::PROTOCOL_ERROR, "a wrong MAX_FRAME_SIZE");
+                        return violation(ErrorCode::PROTOCOL_ERROR, "invalid MAX_FRAME_SIZE");
                     }
                     self.max_frame_bytes = bytes;
                 }
@@ -881,14 +884,14 @@ impl<R: Receiver> Machine<R> {
     /// Also changes the windows of open streams, which may become negative (RFC 9113, section 6.9.2).
     fn set_initial_window(&mut self, bytes: i64) -> Result<(), Violation> {
         if bytes > MAX_WINDOW_BYTES {
-            return violation(ErrorCode::FLOW_CONTROL_ERROR, "a wrong INITIAL_WINDOW_SIZE");
+            return violation(ErrorCode::FLOW_CONTROL_ERROR, "invalid INITIAL_WINDOW_SIZE");
         }
         let change = bytes - self.initial_send_window;
         self.initial_send_window = bytes;
         for stream in self.streams.values_mut() {
             stream.send_window += change;
             if stream.send_window > MAX_WINDOW_BYTES {
-                return violation(ErrorCode::FLOW_CONTROL_ERROR, "a window beyond 2^31 - 1");
+                return violation(ErrorCode::FLOW_CONTROL_ERROR, "window exceeds 2^31 - 1");
             }
         }
         Ok(())
@@ -899,7 +902,7 @@ impl<R: Receiver> Machine<R> {
             return violation(ErrorCode::PROTOCOL_ERROR, "PING on a stream");
         }
         if payload.len() != PING.len() {
-            return violation(ErrorCode::FRAME_SIZE_ERROR, "PING of a wrong size");
+            return violation(ErrorCode::FRAME_SIZE_ERROR, "invalid PING length");
         }
         if header.has(flag::ACK) {
             self.pongs = self.pongs.saturating_add(u32::from(payload == PING));
@@ -912,7 +915,7 @@ impl<R: Receiver> Machine<R> {
         if self.output().len() > MAX_OUTPUT_BYTES {
             return violation(
                 ErrorCode::ENHANCE_YOUR_CALM,
-                "a flood of PING or SETTINGS that reads no answers",
+                "PING or SETTINGS flood with unread acknowledgements",
             );
         }
         put(&mut self.out, kind, flag::ACK, 0, payload);
@@ -928,7 +931,7 @@ impl<R: Receiver> Machine<R> {
             payload.get(4..).and_then(read_u32),
             payload.get(8..),
         ) else {
-            return violation(ErrorCode::FRAME_SIZE_ERROR, "GOAWAY of a wrong size");
+            return violation(ErrorCode::FRAME_SIZE_ERROR, "invalid GOAWAY length");
         };
         let last_stream = last_stream & 0x7fff_ffff;
         self.goaway = Some(GoAway {
@@ -949,15 +952,18 @@ impl<R: Receiver> Machine<R> {
     }
 
     fn window_update(&mut self, header: Header, payload: &[u8]) -> Result<(), Violation> {
-        let more = fixed_u32(payload, "WINDOW_UPDATE of a wrong size")? & 0x7fff_ffff;
+        let more = fixed_u32(payload, "invalid WINDOW_UPDATE length")? & 0x7fff_ffff;
         let more = i64::from(more);
         if header.stream == 0 {
             self.send_window += more;
             if more == 0 {
-                return violation(ErrorCode::PROTOCOL_ERROR, "WINDOW_UPDATE by nothing");
+                return violation(
+                    ErrorCode::PROTOCOL_ERROR,
+                    "WINDOW_UPDATE with zero increment",
+                );
             }
             if self.send_window > MAX_WINDOW_BYTES {
-                return violation(ErrorCode::FLOW_CONTROL_ERROR, "a window beyond 2^31 - 1");
+                return violation(ErrorCode::FLOW_CONTROL_ERROR, "window exceeds 2^31 - 1");
             }
             self.send_queued();
             return Ok(());
@@ -969,10 +975,10 @@ impl<R: Receiver> Machine<R> {
         };
         stream.send_window += more;
         if more == 0 {
-            let why = "WINDOW_UPDATE by nothing";
+            let why = "WINDOW_UPDATE with zero increment";
             self.abort(id, broken(ErrorCode::PROTOCOL_ERROR, why));
         } else if stream.send_window > MAX_WINDOW_BYTES {
-            let why = "a window beyond 2^31 - 1";
+            let why = "window exceeds 2^31 - 1";
             self.abort(id, broken(ErrorCode::FLOW_CONTROL_ERROR, why));
         } else {
             self.queue(id);
@@ -1008,7 +1014,7 @@ fn missing(start: &[u8]) -> Result<usize, Violation> {
 fn check_size(header: Header) -> Result<(), Violation> {
     // This client's SETTINGS do not allow frames above the default size.
     if header.payload_bytes > DEFAULT_MAX_FRAME_BYTES {
-        return violation(ErrorCode::FRAME_SIZE_ERROR, "a frame of more than 16 KiB");
+        return violation(ErrorCode::FRAME_SIZE_ERROR, "frame exceeds 16 KiB");
     }
     if header.kind == kind::DATA && header.has(flag::PADDED) && header.payload_bytes == 0 {
         return violation(ErrorCode::FRAME_SIZE_ERROR, "DATA too short for its flags");

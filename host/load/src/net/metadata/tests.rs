@@ -8,7 +8,10 @@ fn find(field: Field, content_type: &str, body: &[u8]) -> Option<String> {
         metadata.text(field)
     });
     found.sort();
-    assert_eq!(found[0], found[2], "however the body is split");
+    assert_eq!(
+        found[0], found[2],
+        "the result must not depend on the chunk size"
+    );
     found[0].take()
 }
 

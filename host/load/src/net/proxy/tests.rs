@@ -24,7 +24,10 @@ async fn play(listener: TcpListener, reply: u8) -> Vec<u8> {
 
 #[tokio::test]
 async fn a_socks_proxy_gets_the_name() {
-    for (reply, expected) in [(0, ""), (2, "the proxy does not allow this server")] {
+    for (reply, expected) in [
+        (0, ""),
+        (2, "the proxy does not allow connections to this server"),
+    ] {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let proxy = Proxy {
             host: "127.0.0.1".to_owned(),

@@ -60,8 +60,8 @@ fn lines_are_found_however_they_are_split() {
     let text = format!("{ADDED}\n{ADDED}\n{PLAIN_BOOKMARK}\n{BOOKMARK}\n");
     for piece in 1..text.len() {
         let scanner = scan(b"", text.as_bytes(), piece);
-        assert_eq!(scanner.events, 4, "pieces of {piece}");
-        assert!(scanner.is_initial_end(), "pieces of {piece}");
+        assert_eq!(scanner.events, 4, "chunks of {piece}");
+        assert!(scanner.is_initial_end(), "chunks of {piece}");
     }
     let without = format!("{ADDED}\n{PLAIN_BOOKMARK}\n");
     assert!(!scan(b"", without.as_bytes(), 7).is_initial_end());

@@ -35,7 +35,7 @@ impl Fine {
         )?;
         #[expect(
             deprecated,
-            reason = "its successor is unsafe; the promise that one asks for is kept by Descriptor"
+            reason = "the replacement is unsafe; Descriptor upholds the invariant that it requires"
         )]
         let timer = AsyncFd::with_interest(Descriptor(timer), Interest::READABLE)?;
         Ok(Self(timer))
@@ -59,6 +59,6 @@ impl Fine {
 
 pub(super) fn sharpen_thread_timers() {
     if let Err(error) = prctl::set_timerslack(1_000) {
-        tracing::warn!(%error, "timer slack stays at the kernel's default");
+        tracing::warn!(%error, "cannot reduce the timer slack; using the kernel's default");
     }
 }

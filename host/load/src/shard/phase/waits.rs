@@ -73,8 +73,8 @@ impl Phase {
             self.fail(SourceError {
                 code: "no-free-client".to_owned(),
                 message: format!(
-                    "all {} clients of a thread hold watches until the end of the load, so its other requests cannot be sent: \
-                     use more clients (--client), or end the load by --duration",
+                    "every client of a load generator thread ({} in total) holds a watch until the load ends, so the other requests \
+                     cannot be sent; add clients (--client), or set --duration",
                     self.clients.len()
                 ),
             });

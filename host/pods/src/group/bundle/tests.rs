@@ -37,13 +37,13 @@ fn damage_is_noticed() {
         unpack(from.path(), to.path()).unwrap_err().to_string()
     };
     let message = refused(&|| fs::write(path("profile.yaml"), "version: 2").unwrap());
-    assert!(message.contains("profile.yaml did not arrive"), "{message}");
+    assert!(message.contains("profile.yaml is corrupt"), "{message}");
     let message = refused(&|| fs::rename(path("a.wasm.gz.1"), path("b.wasm.gz.1")).unwrap());
     assert!(message.contains("a.wasm.gz.1"), "{message}");
     let message = refused(&|| {
         fs::copy(path("a.wasm.gz.2"), path("b.wasm.gz.2")).unwrap();
     });
-    assert!(message.contains("b.wasm did not arrive"), "{message}");
+    assert!(message.contains("b.wasm is corrupt"), "{message}");
     let message = refused(&|| {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("group/v3", "group/v2")).unwrap();
@@ -53,5 +53,5 @@ fn damage_is_noticed() {
         let text = fs::read_to_string(path(PLAN_FILE)).unwrap();
         fs::write(path(PLAN_FILE), text.replace("\"a.wasm\"", "\"../a.wasm\"")).unwrap();
     });
-    assert!(message.contains("no name of a file"), "{message}");
+    assert!(message.contains("invalid component file name"), "{message}");
 }

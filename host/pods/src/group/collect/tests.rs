@@ -11,11 +11,11 @@ fn the_newest_event_says_why_there_are_no_pods() {
             "2026-01-01T00:00:01Z",
             "error looking up service account",
         ),
-        event("SuccessfulCreate", "2026-01-01T00:01:00Z", "made"),
+        event("SuccessfulCreate", "2026-01-01T00:01:00Z", "created pod"),
     ];
     assert_eq!(
         newest_failure(&events).unwrap(),
-        "no pod can be made: FailedCreate: quota exceeded"
+        "cannot create pods: FailedCreate: quota exceeded"
     );
     assert_eq!(newest_failure(&events[2..]), None);
 }

@@ -16,7 +16,7 @@ fn failure(code: Code, status: u16) -> ApiFailure {
 
 #[test]
 fn an_outage_does_not_end_the_wait() {
-    let look = |failure| answered(Err(LaunchError::api("looking")(failure)));
+    let look = |failure| answered(Err(LaunchError::api("cannot poll")(failure)));
     for (code, status) in [
         (Code::Unreachable, 0),
         (Code::Timeout, 504),
@@ -48,7 +48,7 @@ fn lasting_troubles_are_hopeless() {
     let mut troubles = Troubles::default();
     let first = vec![of("kperf-worker-0", "ErrImagePull")];
     assert_eq!(troubles.look(first.clone(), at(0)).len(), 1);
-    assert!(troubles.look(first, at(1)).is_empty(), "said already");
+    assert!(troubles.look(first, at(1)).is_empty(), "already reported");
     let back_off = vec![of("kperf-worker-0", "ImagePullBackOff")];
     assert_eq!(troubles.look(back_off.clone(), at(5)).len(), 1);
     assert_eq!(

@@ -31,9 +31,9 @@ fn nodes_that_cannot_be_used_say_why() {
     let message = choice.enough(2, "pool=x").unwrap_err().to_string();
     assert_eq!(
         message,
-        "a network benchmark needs at least 2 nodes, and only a with the labels \"pool=x\" can be used; \
+        "a network benchmark needs at least 2 nodes, but only a with the labels \"pool=x\" can be used; \
          b is cordoned; c is not ready; d is tainted gpu=yes:NoSchedule; \
-         label nodes so, or choose others with --node-labels (empty means every node)"
+         add these labels to nodes, or select other nodes with --node-labels (empty selects all nodes)"
     );
     for (toleration, expected) in [
         (json!({"operator": "Exists"}), 2),

@@ -28,20 +28,24 @@ impl History {
     pub fn summary(&self) -> String {
         let (kept, given) = (self.runs.len(), self.given);
         let runs = if kept == given {
-            format!("{kept} runs")
+            kperf_text::count(kept, "run")
         } else {
-            format!("{kept} of {given} runs")
+            format!("{kept} of {}", kperf_text::count(given, "run"))
         };
         match self.outcome() {
             Outcome::Inconclusive if kept < 2 * FEWEST => format!(
-                "no answer: {runs} are of use, and a change shows in {} or more",
+                "inconclusive: only {runs} can be used; change point detection needs at least {} valid runs",
                 2 * FEWEST
             ),
             Outcome::Inconclusive if !self.is_current => {
-                format!("no answer: the newest runs are of no use, only {runs} are; mend why")
+                format!(
+                    "inconclusive: the most recent runs were excluded, leaving {runs}; fix the cause and run again"
+                )
             }
             Outcome::Inconclusive => {
-                format!("no answer: only {runs} are of use; mend why the others are left out")
+                format!(
+                    "inconclusive: more than half of the runs were excluded, leaving {runs}; fix the cause and run again"
+                )
             }
             _ => format!("{} ({runs})", self.changes()),
         }
@@ -58,11 +62,11 @@ impl History {
                 first.last.changed()
             ))
         };
-        if let Some(worse) = told("worse", &worse.collect::<Vec<_>>()) {
+        if let Some(worse) = told("regression", &worse.collect::<Vec<_>>()) {
             return worse;
         }
         let better = self.courses.iter().filter(|one| !one.changes.is_empty());
-        let better = told("better", &better.collect::<Vec<_>>());
+        let better = told("improvement", &better.collect::<Vec<_>>());
         let open = self.courses.iter().filter(|one| one.last.is_open()).count();
         let nothing = nothing_worse(open, self.courses.len());
         better.map_or(nothing.clone(), |better| format!("{nothing}; {better}"))
@@ -111,7 +115,7 @@ impl History {
             ]);
             let change = course.changes.iter().find(|change| change.run == at);
             if let Some(change) = change {
-                let verdict = change.row.verdict.to_string();
+                let verdict = change.row.verdict.as_label().to_owned();
                 metric.labels.insert("verdict".to_owned(), verdict);
             }
             Some(metric)

@@ -14,7 +14,7 @@ fn run(succeeded: u64, errors: &[&str]) -> Report {
         ended: "completed".to_owned(),
         verdict: "invalid".to_owned(),
         findings: errors
-            .map(|code| Finding::new("error", code, "see there"))
+            .map(|code| Finding::new("error", code, "details"))
             .collect(),
         phases: vec![Phase {
             name: "load".to_owned(),
@@ -66,7 +66,7 @@ fn runs_without_a_success_are_no_evidence() {
         &[],
     );
     let report = told.report("r".to_owned(), std::time::UNIX_EPOCH);
-    let says = "1 of 2 runs after are left out (): none of its requests succeeded";
+    let says = "excluded 1 of 2 runs after (): no request succeeded";
     assert!(report.answer.message.ends_with(says), "{:?}", report.answer);
 }
 

@@ -18,11 +18,11 @@ fn gzip_and_plain_text_are_told_apart() {
     assert_eq!(*unpacked(&several).unwrap(), *b"{\"a\": 1}{\"b\": 2}");
     for cut in 2..packed.len() {
         let error = unpacked(&packed[..cut]).unwrap_err();
-        let is_named = error.to_string().contains("its gzip data ends or breaks");
+        let is_named = error.to_string().contains("truncated or corrupt gzip data");
         assert!(is_named, "{cut}: {error}");
     }
     for empty in [&b""[..], b" \n", &pack(b"\n")] {
         let error = report(empty).unwrap_err().to_string();
-        assert!(error.starts_with("is empty"), "{error}");
+        assert!(error.starts_with("the report is empty"), "{error}");
     }
 }

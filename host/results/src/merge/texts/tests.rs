@@ -20,10 +20,10 @@ fn equal_findings_become_one_and_many_texts_are_counted() {
     assert_eq!(
         texts,
         [
-            "a closed loop (all 10)",
+            "a closed loop (all 10 runners)",
             "r0: a shard used 0 %",
             "r1: a shard used 1 %",
-            "r2: a shard used 2 % (and so, in other words, r3, r4, r5 and 4 more)",
+            "r2: a shard used 2 % (similar findings from r3, r4, r5 and 4 more)",
             "r3: it trapped",
         ]
     );

@@ -39,7 +39,10 @@ fn pods_spread_by_room() {
         nodes.occupy(&name, one(0));
     }
     let why = nodes.place(&any, None, one(0)).unwrap_err();
-    assert_eq!(why, "0/2 nodes are available: 2 node(s) had no room.");
+    assert_eq!(
+        why,
+        "0/2 nodes are available: 2 node(s) had insufficient resources."
+    );
     nodes.vacate("big", one(0));
     assert_eq!(&*nodes.place(&any, None, one(0)).unwrap(), "big");
     assert!(nodes.place(&any, Some("small"), one(0)).is_err());

@@ -37,7 +37,7 @@ pub(super) async fn bind(
         bind_given(address, server).await
     };
     bound.map_err(|error| {
-        let message = format!("`{address}` cannot be the address of a webhook: {error}");
+        let message = format!("cannot listen on the webhook address `{address}`: {error}");
         failure("invalid", message)
     })
 }

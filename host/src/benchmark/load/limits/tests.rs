@@ -9,10 +9,10 @@ fn loads_share_what_there_is() {
     let room = LoadLimits::default();
     let half = room.take("a", 1, own(MAX_CONNS / 2, 10)).unwrap();
     for (runners, conns, clients, said) in [
-        (1, MAX_CONNS, 1, "connections at once"),
+        (1, MAX_CONNS, 1, "concurrent connections"),
         (u32::MAX, 1, 1, "runners in one load"),
-        (1, 1, u32::MAX, "clients at once"),
-        (1, u32::MAX, 1, "connections at once"),
+        (1, 1, u32::MAX, "concurrent clients"),
+        (1, u32::MAX, 1, "concurrent connections"),
     ] {
         let error = room.take("b", runners, own(conns, clients)).unwrap_err();
         assert_eq!(error.code, "invalid");
@@ -35,7 +35,7 @@ fn runners_are_counted_and_processes_of_this_machine_are_few() {
     let error = room.take("b", 5, Senders::Processes).unwrap_err();
     assert_eq!(
         error.message,
-        "load `b`: 65 runners at once as processes of this machine are wanted, at most 64 are possible"
+        "load `b`: 65 concurrent local runner processes exceed the limit of 64"
     );
     drop(some);
     room.take("b", 64, Senders::Processes).unwrap();

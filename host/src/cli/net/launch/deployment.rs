@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// Placeholder for private keys until they are generated at launch.
-const PLACEHOLDER: &str = "made at the launch";
+const PLACEHOLDER: &str = "generated at launch";
 
 /// Resolves the measurement's network paths: the configured paths, or else the paths that its tolerances compare, or
 /// else the pod network.
@@ -181,7 +181,7 @@ fn toleration(text: &str) -> anyhow::Result<Value> {
     };
     let flag = kperf_text::flag("--toleration", text);
     if taint.is_empty() || taint.starts_with('=') {
-        bail!("{flag}: not KEY, KEY=VALUE, either with :EFFECT, or *");
+        bail!("{flag}: expected KEY[=VALUE][:EFFECT] or *");
     }
     match effect {
         None => {}
@@ -189,7 +189,7 @@ fn toleration(text: &str) -> anyhow::Result<Value> {
             toleration["effect"] = json!(effect);
         }
         Some(effect) => bail!(
-            "{flag}: the effect {effect:?} is none of NoSchedule, PreferNoSchedule, NoExecute"
+            "{flag}: unknown effect {effect:?}; expected NoSchedule, PreferNoSchedule or NoExecute"
         ),
     }
     Ok(toleration)

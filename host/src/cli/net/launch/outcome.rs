@@ -27,7 +27,7 @@ pub(super) fn news(event: &Event<'_>, spec: &LaunchSpec) -> String {
             let more = nodes.len().saturating_sub(10);
             nodes.truncate(10);
             let mut line = format!(
-                "run {}: {objects} objects in namespace {}; {} workers on {}",
+                "run {}: created {objects} objects in namespace {}; {} workers on {}",
                 spec.run.as_str(),
                 spec.namespace,
                 planned_workers(spec).len(),
@@ -40,9 +40,9 @@ pub(super) fn news(event: &Event<'_>, spec: &LaunchSpec) -> String {
         }
         Event::Trouble(trouble) => format!("pod {trouble}"),
         Event::Orchestrator(said) => format!("orchestrator: {said}"),
-        Event::Silent(why) => format!("the API server does not answer, asking again: {why}"),
-        Event::HandingOver => "asking the orchestrator for what it has".to_owned(),
-        Event::Cleaning => format!("removing namespace {} and what is in it", spec.namespace),
+        Event::Silent(why) => format!("no response from the API server, retrying: {why}"),
+        Event::HandingOver => "requesting partial results from the orchestrator".to_owned(),
+        Event::Cleaning => format!("deleting namespace {} and its objects", spec.namespace),
     }
 }
 
@@ -64,7 +64,7 @@ pub(super) fn conclude(
     }
     if spec.keep {
         live.say(&format!(
-            "kept namespace {}; `kperf-host cleanup {}` removes it",
+            "keeping namespace {}; delete it with `kperf-host cleanup {}`",
             spec.namespace,
             flag("--run", run_id)
         ));
@@ -80,7 +80,7 @@ pub(super) fn conclude(
         return match failure {
             Some(failed) => Err(failed),
             None => Err(anyhow!(
-                "there are no results; the orchestrator's last words are above"
+                "the orchestrator produced no results; see its last messages above"
             ))
             .or_exit(Exit::Failure),
         };
@@ -107,15 +107,15 @@ fn unread(spec: &LaunchSpec) -> String {
     let (in_namespace, of_run) = (flag("-n", namespace), flag("--run", run));
     let report = "kperf-net.report-0";
     format!(
-        "run {run}: its results could not be read, so nothing is removed; once `mail` of ConfigMap {report} in namespace \
-         {namespace} says that its state is done or failed, and how many parts there are, this reads them:
+        "run {run}: cannot read the results, so nothing was deleted. Wait until the key `mail` of ConfigMap {report} in namespace \
+         {namespace} shows the state done or failed and the number of parts (PARTS), then fetch the results with:
   for i in '' $(seq -f .%g $((PARTS-1))); do kubectl {in_namespace} get configmap {report}$i \
          -o 'jsonpath={{.binaryData.gz}}' | base64 -d; done | gunzip >results.json
-`kperf-host net report results.json` judges and exports them, `kperf-host cleanup {of_run}` removes everything"
+Evaluate and export them with `kperf-host net report results.json`; `kperf-host cleanup {of_run}` deletes all objects"
     )
 }
 
 fn measured(bytes: &[u8]) -> anyhow::Result<NetworkRun> {
-    let file = ResultsFile::parse(bytes).context("the orchestrator's results cannot be read")?;
+    let file = ResultsFile::parse(bytes).context("cannot parse the orchestrator's results")?;
     Ok(file.run())
 }

@@ -23,7 +23,7 @@ pub(super) fn begin(
 ) -> Result<ProgressPublisher, Failed> {
     let Place::Cluster { namespace, group } = place else {
         bail_usage!(
-            "{}: --results FILE writes the results into a file",
+            "{}: expected kube:NAMESPACE/NAME; use --results FILE to write the results to a file",
             flag("--results-to", place)
         );
     };
@@ -78,13 +78,12 @@ impl End {
             return delivered;
         };
         let message = format!(
-            "{message}; all that the tools wrote is too much to hand over, so it is left out where it was read"
+            "{message}; the tool output is too large to publish, so it is omitted for tasks that were parsed successfully"
         );
         let less = results.without_read_outputs().to_bytes();
         match store.finish(state, &message, Some(&less)).await {
             Err(error @ DeliverError::TooLarge { .. }) => {
-                let message =
-                    format!("the results cannot be handed over: {error}; measure fewer pairs");
+                let message = format!("cannot publish the results: {error}; measure fewer pairs");
                 store.finish(MailState::Failed, &message, None).await?;
                 Err(error)
             }
@@ -108,12 +107,12 @@ fn sentence(run: &NetworkRun) -> String {
         .count();
     let why = match run.end {
         RunEnd::Complete => "",
-        RunEnd::Deadline => "the total time was over: ",
+        RunEnd::Deadline => "deadline exceeded: ",
         RunEnd::Stopped => "stopped: ",
     };
     let mut text = format!("{why}{done} of {} tasks done", run.tasks.len());
     if !run.lost.is_empty() {
-        text.push_str(&format!("; lost {}", run.lost.join(", ")));
+        text.push_str(&format!("; lost workers: {}", run.lost.join(", ")));
     }
     text
 }

@@ -59,9 +59,9 @@ fn all_that_is_wrong_is_said_with_its_line() {
     for part in [
         "group.yaml:1:1: cuont: unknown key; did you mean `count`?",
         "group.yaml:2:1: nodeAffinity: must be a mapping",
-        "count: must be from 1 to 100000: 0",
+        "count: must be between 1 and 100000: 0",
         "group.yaml:7:7: specs[0].rat: unknown key; did you mean `rate`?",
-        "group.yaml:9:7: specs[0].conns: must be a whole number",
+        "group.yaml:9:7: specs[0].conns: must be an integer",
     ] {
         assert!(message.contains(part), "{part}\n---\n{message}");
     }

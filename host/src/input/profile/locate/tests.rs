@@ -129,7 +129,7 @@ fn deep_nesting_is_refused_at_once() {
     ] {
         let why = locate(&text).unwrap_err().why;
         assert!(
-            why.contains("more than 100 deep") || why.contains("second document"),
+            why.contains("more than 100 levels deep") || why.contains("second document"),
             "{why}"
         );
     }

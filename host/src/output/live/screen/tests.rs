@@ -39,10 +39,10 @@ fn a_picture_has_what_happened() {
     for part in [
         "3 s, 300 requests sent",
         "21 http/429",
-        "1 s: the first http/429",
+        "1 s: first http/429",
         "10.0.0.1:6443 1.50 cores",
         "stopping: once more",
-        "99 % within",
+        "p99",
         "3 s",
     ] {
         assert!(shown.contains(part), "{part}: {shown}");
@@ -52,7 +52,7 @@ fn a_picture_has_what_happened() {
         let mut terminal = Terminal::new(TestBackend::new(columns, rows)).unwrap();
         terminal.draw(|frame| watched.draw(frame, &said)).unwrap();
         let shown = terminal.backend().to_string();
-        let named = shown.lines().filter(|line| line.contains("99 % within"));
+        let named = shown.lines().filter(|line| line.contains("p99"));
         let frames: Vec<&str> = named.collect();
         assert!(
             frames.len() == 1 && frames[0].contains("┌Response time"),

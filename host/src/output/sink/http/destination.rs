@@ -47,7 +47,7 @@ impl HttpDestination {
     pub(in crate::output::sink) fn parse(text: &str) -> Result<Self, DestinationError> {
         let unusable = |why: &str| DestinationError::Url(why.to_owned());
         if text.contains('#') {
-            return Err(unusable("a `#` cannot be sent; write it as %23"));
+            return Err(unusable("`#` is not allowed; encode it as %23"));
         }
         let uri: Uri = text
             .parse()
@@ -113,7 +113,7 @@ impl HttpDestination {
             .is_some_and(|first| first.contains(':'))
         {
             return Err(SendError::Denied(
-                "the path looks like a URL of its own".to_owned(),
+                "the path must not be an absolute URL".to_owned(),
             ));
         }
         let separated = if path.is_empty() || path.starts_with('/') {
@@ -127,7 +127,7 @@ impl HttpDestination {
         }
         if query.is_some_and(|query| !query.bytes().all(is_url_byte)) {
             return Err(SendError::Denied(
-                "the query holds characters that must be percent-encoded".to_owned(),
+                "the query contains characters that must be percent-encoded".to_owned(),
             ));
         }
         let mut full = format!("{}{separated}", self.path);
@@ -145,7 +145,7 @@ impl HttpDestination {
             .authority(self.authority.as_str())
             .path_and_query(full)
             .build()
-            .map_err(|error| SendError::Denied(format!("the path cannot be used: {error}")))
+            .map_err(|error| SendError::Denied(format!("invalid path: {error}")))
     }
 }
 
@@ -155,8 +155,10 @@ fn basic(user_info: &str) -> Result<HeaderValue, DestinationError> {
     let mut plain: Vec<u8> = percent_decode_str(user).collect();
     plain.push(b':');
     plain.extend(percent_decode_str(password));
-    let mut value = HeaderValue::try_from(format!("Basic {}", STANDARD.encode(plain)))
-        .map_err(|_| DestinationError::Url("its credentials cannot be sent".to_owned()))?;
+    let mut value =
+        HeaderValue::try_from(format!("Basic {}", STANDARD.encode(plain))).map_err(|_| {
+            DestinationError::Url("its credentials are not valid in an HTTP header".to_owned())
+        })?;
     value.set_sensitive(true);
     Ok(value)
 }
@@ -168,26 +170,26 @@ fn basic(user_info: &str) -> Result<HeaderValue, DestinationError> {
 /// The error does not quote the path, which may be a secret.
 fn check_path(path: &str) -> Result<(), &'static str> {
     if !path.bytes().all(is_url_byte) {
-        return Err("holds characters that must be percent-encoded");
+        return Err("contains characters that must be percent-encoded");
     }
     let segments = path.strip_prefix('/').unwrap_or(path);
     let trimmed = segments.strip_suffix('/').unwrap_or(segments);
     for segment in trimmed.split('/') {
         if segment.is_empty() && !segments.is_empty() {
-            return Err("holds an empty segment (`//`)");
+            return Err("contains an empty segment (`//`)");
         }
         if !well_encoded(segment) {
-            return Err("holds a % that is not followed by two hexadecimal digits");
+            return Err("contains a % that is not followed by two hexadecimal digits");
         }
         let decoded: Vec<u8> = percent_decode_str(segment).collect();
         if decoded
             .split(|byte| matches!(byte, b'/' | b'\\'))
             .any(|part| matches!(part, b"." | b".."))
         {
-            return Err("climbs with a `.` or `..` segment");
+            return Err("contains a `.` or `..` segment");
         }
         if decoded.contains(&0) {
-            return Err("holds a zero byte");
+            return Err("contains a NUL byte");
         }
     }
     Ok(())

@@ -254,7 +254,7 @@ async fn server(acts: &'static [Act]) -> Server {
                         };
                         match acts[at.min(acts.len() - 1)] {
                             Act::Answer(status) => {
-                                answer(status, Bytes::from(format!("said {status}")))
+                                answer(status, Bytes::from(format!("status {status}")))
                             }
                             Act::Redirect => Response::builder()
                                 .status(307)
@@ -313,7 +313,7 @@ async fn a_delivery_arrives_as_it_was_given() {
     let receipt = send(&server, quick(), request).await.unwrap();
     assert_eq!(
         (receipt.status, receipt.body.as_slice()),
-        (202, b"said 202".as_slice())
+        (202, b"status 202".as_slice())
     );
     assert_eq!(
         *server.seen.lock().unwrap(),
@@ -346,7 +346,7 @@ async fn refusals_that_may_pass_are_repeated_when_allowed() {
             .unwrap()
             .iter()
             .all(|seen| seen.ends_with("a 1\n")),
-        "the body each time"
+        "every attempt must send the body"
     );
 
     let once = server(acts).await;
@@ -363,7 +363,7 @@ async fn a_refusal_that_stays_is_a_receipt_and_others_are_not_repeated() {
     let receipt = send(&down, quick(), retried("PUT", "/a")).await.unwrap();
     assert_eq!(
         (receipt.status, receipt.body.as_slice()),
-        (503, b"said 503".as_slice())
+        (503, b"status 503".as_slice())
     );
     assert_eq!(down.requests.load(Ordering::SeqCst), 5);
     for act in [
@@ -428,7 +428,7 @@ async fn a_stalled_server_costs_its_deadlines_and_says_so() {
         .await
         .unwrap_err();
     assert_eq!(failure.code, "unreachable");
-    assert!(failure.message.contains("deadline"), "{}", failure.message);
+    assert!(failure.message.contains("timed out"), "{}", failure.message);
     assert!(
         failure.message.contains("3 attempts"),
         "{}",

@@ -42,7 +42,7 @@ fn nothing_of_a_secret_comes_out_wherever_it_stands() {
             let (bytes, result) = read(&*text);
             let refused = result.unwrap_err();
             assert_eq!(refused.kind(), ErrorKind::PermissionDenied, "at {at}");
-            assert!(refused.to_string().contains("`log` holds credentials"));
+            assert!(refused.to_string().contains("`log` contains credentials"));
             assert!(bytes.len() <= at && text.starts_with(&bytes), "at {at}");
         }
     }

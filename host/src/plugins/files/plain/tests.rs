@@ -16,7 +16,7 @@ fn a_word_is_the_same_however_it_is_broken() {
             let mut plain = Plain::default();
             plain.push(&text.as_bytes()[..at]);
             plain.push(&text.as_bytes()[at..]);
-            assert_eq!(plain.bytes(), b"s3cret-token", "{text:?}, in two at {at}");
+            assert_eq!(plain.bytes(), b"s3cret-token", "{text:?}, split at {at}");
         }
     }
 }

@@ -5,7 +5,7 @@ use super::*;
 
 fn search(secrets: &[&str]) -> Search {
     let secret = |text: &&str| Secret {
-        name: format!("that of {}", text.len()),
+        name: format!("secret of length {}", text.len()),
         text: (*text).into(),
     };
     Search::new(Arc::new(secrets.iter().map(secret).collect())).unwrap()
@@ -86,7 +86,7 @@ fn each_secret_is_called_by_its_name() {
     assert!(search.parts.len() > 1);
     let mut text = Plain::default();
     text.push(format!("a{}", secrets[0]).as_bytes());
-    assert!(search.find(&text).unwrap().starts_with("that of "));
+    assert!(search.find(&text).unwrap().starts_with("secret of length "));
 }
 
 #[test]

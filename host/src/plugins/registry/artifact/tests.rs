@@ -11,7 +11,7 @@ fn a_manifest_leads_to_one_component() {
     let image = read(json!({ "layers": [layer("application/vnd.oci.image.layer.v1.tar")] }));
     let error = image.unwrap_err().to_string();
     assert!(
-        error.contains("no plugin") && error.contains("tar"),
+        error.contains("not a plugin") && error.contains("tar"),
         "{error}"
     );
     let two = read(json!({ "layers": [layer(COMPONENT), layer(COMPONENT)] }));

@@ -36,7 +36,7 @@ impl Client {
                     .is_ok_and(|realm| is_loopback(realm.host().unwrap_or_default()));
             if !is_safe {
                 let message = format!(
-                    "the registry {} wants the account to be sent to {realm}, unprotected",
+                    "the registry {} requires sending credentials to {realm} without TLS, which is not allowed",
                     self.host
                 );
                 return Err(RegistryError::Refused(message));

@@ -98,7 +98,7 @@ impl Client {
                 _ => return Ok((answer, url)),
             }
         }
-        let message = format!("the registry {} leads in a circle", self.host);
+        let message = format!("too many redirects from the registry {}", self.host);
         Err(RegistryError::Refused(message))
     }
 
@@ -117,7 +117,10 @@ impl Client {
         let mut request = Request::new(Full::new(body));
         *request.method_mut() = method.clone();
         *request.uri_mut() = url.parse().map_err(|_| {
-            RegistryError::Refused(format!("the registry {} names no URL", self.host))
+            RegistryError::Refused(format!(
+                "the registry {} returned an invalid URL",
+                self.host
+            ))
         })?;
         *request.headers_mut() = headers;
         request.headers_mut().insert(
@@ -139,7 +142,7 @@ impl Client {
                 if error.is::<LengthLimitError>() {
                     let host = &self.host;
                     RegistryError::Refused(format!(
-                        "the answer of the registry {host} has more than {max_bytes} bytes"
+                        "the response of the registry {host} exceeds the limit of {max_bytes} bytes"
                     ))
                 } else {
                     unreachable(error.to_string())
@@ -153,7 +156,7 @@ impl Client {
         };
         tokio::time::timeout(DEADLINE, exchange)
             .await
-            .map_err(|_| unreachable(format!("no answer within {} s", DEADLINE.as_secs())))?
+            .map_err(|_| unreachable(format!("timed out after {} s", DEADLINE.as_secs())))?
     }
 
     pub(super) fn absolute(&self, location: &str) -> String {

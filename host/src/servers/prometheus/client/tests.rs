@@ -26,7 +26,7 @@ fn answers_are_read() {
     let scalar = json!({"data": {"resultType": "scalar", "result": [1, "5"]}});
     assert_eq!(read(&scalar).unwrap().series[0].values, [(1.0, 5.0)]);
     let string = json!({"data": {"resultType": "string", "result": [1, "five"]}});
-    assert!(read(&string).unwrap_err().contains("has no numbers"));
+    assert!(read(&string).unwrap_err().contains("is not numeric"));
 }
 
 #[test]

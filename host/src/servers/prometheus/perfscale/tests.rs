@@ -81,7 +81,7 @@ fn every_ignored_key_is_named_without_its_value() {
     let named: Vec<&str> = made
         .warnings
         .iter()
-        .filter_map(|warning| Some(warning.split_once(": is ignored; ")?.0))
+        .filter_map(|warning| Some(warning.split_once(": ignored; ")?.0))
         .collect();
     assert_eq!(
         named,
@@ -100,22 +100,22 @@ fn every_ignored_key_is_named_without_its_value() {
 #[test]
 fn what_is_not_understood_is_refused() {
     for (input, reason) in [
-        (json!({"thresholdExpectations": 1}), "is not a map"),
+        (json!({"thresholdExpectations": 1}), "expected a map"),
         (
             json!({"thresholdExpectations": {"x": {"value": 1}}}),
             "has no metric x",
         ),
         (
             json!({"thresholdExpectations": {"Running-phase-count": {}}}),
-            "value: is not a number",
+            "value: expected a number",
         ),
         (
             json!({"thresholdExpectations": {}, "typo": 1}),
-            "typo: is no key",
+            "typo: unknown key",
         ),
         (
             json!({"thresholdExpectations": {}, "prometheusScrapeInterval": "30s"}),
-            "is not a number of nanoseconds",
+            "expected a number of nanoseconds",
         ),
         (
             json!({"thresholdExpectations": {}, "prometheusScrapeInterval": u64::MAX}),

@@ -16,14 +16,14 @@ fn a_limit_is_in_the_unit_of_its_query_or_one_that_converts() {
         (
             "cores",
             "<= 1s",
-            "is a limit in seconds, and the unit of the query is cores",
+            "is in seconds, but the unit of the query is cores",
         ),
         (
             "seconds",
             "<= 1%",
-            "is a limit in ratio, and the unit of the query is seconds",
+            "is in ratio, but the unit of the query is seconds",
         ),
-        ("", "<= 500ms", "give `unit: seconds`"),
+        ("", "<= 500ms", "set `unit: seconds`"),
     ] {
         let error = parsed(unit, limit).unwrap_err();
         assert!(error.contains(says), "{error}");
@@ -66,7 +66,7 @@ fn a_file_is_read() {
 #[test]
 fn mistakes_name_query_and_key() {
     for (text, reason) in [
-        ("queries: []", "queries: there is none"),
+        ("queries: []", "queries: expected at least one query"),
         ("querys: []", "querys"),
         ("queries: [{name: a, expr: ''}]", "queries[0] (a): expr"),
         (
@@ -75,7 +75,7 @@ fn mistakes_name_query_and_key() {
         ),
         (
             "queries: [{expr: up}]",
-            "queries[0] (without a name): missing field `name`",
+            "queries[0] (unnamed): missing field `name`",
         ),
         (
             "queries: [{name: 'a b', expr: up}]",
@@ -95,11 +95,11 @@ fn mistakes_name_query_and_key() {
         ),
         (
             "queries: [{name: a, expr: up, step: 1s}]",
-            "queries[0] (a): step: is for a range",
+            "queries[0] (a): step: applies only to range queries",
         ),
         (
             "queries: [{name: a, expr: up}, {name: a, expr: up}]",
-            "the name a is there twice",
+            "duplicate query name a",
         ),
         (
             "{scrapeInterval: 5, queries: [{name: a, expr: up}]}",

@@ -23,7 +23,7 @@ pub struct Fields<'a> {
 
 /// Returns an invalid-config failure for the field at `path` in the test config.
 pub fn invalid(path: &str, message: impl std::fmt::Display) -> Failure {
-    let shown = if path.is_empty() { "the root" } else { path };
+    let shown = if path.is_empty() { "top level" } else { path };
     Failure::invalid_config("testConfig", format!("test config, {shown}: {message}"))
         .hint("path", path)
 }
@@ -44,7 +44,7 @@ pub fn placed(failure: Failure, file: &str, text: &str) -> Failure {
 
 fn kind_of(value: &Value) -> &'static str {
     match value {
-        Value::Null => "nothing",
+        Value::Null => "null",
         Value::Bool(_) => "a boolean",
         Value::Number(_) => "a number",
         Value::String(_) => "a string",
@@ -71,7 +71,7 @@ impl<'a> Fields<'a> {
             Value::Object(map) => Ok(Self::of_map(map, path)),
             other => Err(invalid(
                 &path,
-                format!("an object is needed, not {}", kind_of(other)),
+                format!("expected an object, found {}", kind_of(other)),
             )),
         }
     }
@@ -150,7 +150,7 @@ impl<'a> Fields<'a> {
             Some(converted) => Ok(Some(converted)),
             None => Err(invalid(
                 &self.path_of(key),
-                format!("{needed} is needed, not {value}"),
+                format!("expected {needed}, found {value}"),
             )),
         }
     }
@@ -175,7 +175,7 @@ impl<'a> Fields<'a> {
         read: fn(&mut Self, &str) -> Result<Option<T>, Failure>,
     ) -> Result<T, Failure> {
         let number = read(self, key)?.filter(|number| *number > T::default());
-        number.ok_or_else(|| invalid(&self.path_of(key), "is required, above 0"))
+        number.ok_or_else(|| invalid(&self.path_of(key), "is required and must be greater than 0"))
     }
 
     /// Reads a required rate, in actions per second.
@@ -201,7 +201,7 @@ impl<'a> Fields<'a> {
     /// Reads a non-negative integer. Accepts `10.0`, which templates produce when they divide.
     pub fn count(&mut self, key: &str) -> Result<Option<u32>, Failure> {
         let is_params = self.is_params;
-        self.converted(key, "a whole number from 0", |value| {
+        self.converted(key, "a non-negative integer", |value| {
             if let Some(number) = value.as_u64() {
                 return u32::try_from(number).ok();
             }
@@ -221,7 +221,7 @@ impl<'a> Fields<'a> {
 
     /// Reads a non-negative number. Defaults to 0.
     pub fn positive_or_zero(&mut self, key: &str) -> Result<f64, Failure> {
-        let number = self.number_that(key, "a number from 0", |number| number >= 0.0)?;
+        let number = self.number_that(key, "a non-negative number", |number| number >= 0.0)?;
         Ok(number.unwrap_or(0.0))
     }
 
@@ -265,7 +265,7 @@ impl<'a> Fields<'a> {
         let if_negative = self.is_params.then_some(1);
         self.converted(
             key,
-            "a duration such as 1m30s or 500ms, not negative,",
+            "a non-negative duration such as 1m30s or 500ms",
             |value| {
                 u64::try_from(go_duration::parse(value.as_str()?).ok()?)
                     .ok()
@@ -295,7 +295,7 @@ impl<'a> Fields<'a> {
             Some(Value::Array(list)) => Ok(list),
             Some(other) => Err(invalid(
                 &self.path_of(key),
-                format!("a list is needed, not {}", kind_of(other)),
+                format!("expected a list, found {}", kind_of(other)),
             )),
         }
     }
@@ -306,7 +306,12 @@ impl<'a> Fields<'a> {
         self.list(key)?
             .iter()
             .map(|value| {
-                let message = || format!("strings are needed, not {}", kind_of(value));
+                let message = || {
+                    format!(
+                        "expected only strings in the list, found {}",
+                        kind_of(value)
+                    )
+                };
                 text_of(value).ok_or_else(|| invalid(&path, message()))
             })
             .collect()

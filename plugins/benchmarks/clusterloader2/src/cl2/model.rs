@@ -109,12 +109,12 @@ impl TestConfig {
             .filter_map(|one| {
                 let mut one = Fields::of(one, "dependencies").ok()?;
                 let name = one.string("name").ok()?.or(one.string("method").ok()?);
-                Some(name.unwrap_or_else(|| "one without a name".to_owned()))
+                Some(name.unwrap_or_else(|| "(unnamed)".to_owned()))
             })
             .collect();
         if !names.is_empty() {
             notes.push(format!(
-                "dependencies are not installed: the cluster needs {} before the run",
+                "dependencies are not installed automatically; install them in the cluster before the run: {}",
                 names.join(", ")
             ));
         }
@@ -123,7 +123,7 @@ impl TestConfig {
             found => found.is_some(),
         };
         if makes_nodes_fail {
-            notes.push("chaosMonkey is not done: no node is made to fail".to_owned());
+            notes.push("chaosMonkey is not supported: no node failures are injected".to_owned());
         }
         let mut tuning_sets: Vec<(String, Tuning)> = Vec::new();
         for (at, value) in fields.list("tuningSets")?.iter().enumerate() {
@@ -131,7 +131,7 @@ impl TestConfig {
                 tuning::read(value, &format!("tuningSets[{at}]"), unknown, &mut notes)?;
             if tuning_sets.iter().any(|(known, _)| *known == name) {
                 notes.push(format!(
-                    "tuning set `{name}` stands there twice; the last one counts"
+                    "duplicate tuning set `{name}`; the last definition is used"
                 ));
                 tuning_sets.retain(|(known, _)| *known != name);
             }
@@ -139,7 +139,7 @@ impl TestConfig {
         }
         let steps = decode_steps(&mut fields, unknown)?;
         if steps.is_empty() {
-            return Err(invalid("steps", "there are none"));
+            return Err(invalid("steps", "at least one step is required"));
         }
         fields.finish(unknown);
         Ok(Self {
@@ -179,7 +179,7 @@ impl NamespaceConfig {
         };
         if fields.boolean("deleteAutomanagedNamespaces")? == Some(false) {
             notes.push(
-                "namespace.deleteAutomanagedNamespaces: false needs --keep: without it, the host deletes what the run created"
+                "namespace.deleteAutomanagedNamespaces: false requires --keep; otherwise the objects that the run created are deleted"
                     .to_owned(),
             );
         }
@@ -270,7 +270,7 @@ fn decode_step(
     if kinds.iter().filter(|given| **given).count() != 1 {
         return Err(invalid(
             &place,
-            "exactly one of phases, measurements and module is needed",
+            "exactly one of phases, measurements and module must be set",
         ));
     }
     if let Some((path, params)) = module {
@@ -308,7 +308,7 @@ fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Resul
             if min > max {
                 return Err(invalid(
                     &format!("{path}.namespaceRange"),
-                    format!("min {min} is above max {max}"),
+                    format!("min ({min}) must not exceed max ({max})"),
                 ));
             }
             Some(Namespaces::Range { min, max, basename })
@@ -325,7 +325,7 @@ fn decode_phase(value: &Value, path: String, unknown: &mut UnknownKeys) -> Resul
         (Some(_), true) => {
             return Err(invalid(
                 &path,
-                "namespaceRange and namespaceList exclude each other",
+                "namespaceRange and namespaceList are mutually exclusive",
             ));
         }
     };
@@ -395,7 +395,9 @@ fn label_selector(value: &Value, path: &str, unknown: &mut UnknownKeys) -> Resul
             other => {
                 return Err(invalid(
                     &fields.path_of("operator"),
-                    format!("`{other}` is none of In, NotIn, Exists, DoesNotExist"),
+                    format!(
+                        "unknown operator `{other}`; expected In, NotIn, Exists or DoesNotExist"
+                    ),
                 ));
             }
         });

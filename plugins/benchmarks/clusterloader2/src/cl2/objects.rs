@@ -27,7 +27,7 @@ impl ObjectTemplate {
             return Err(Failure::invalid_config(
                 "testConfig",
                 format!(
-                    "{}: no document has a literal `apiVersion` and `kind`, which deleting needs",
+                    "{}: no document has a literal `apiVersion` and `kind`; both are required to delete the objects",
                     spec.template_path
                 ),
             ));
@@ -91,7 +91,7 @@ impl ObjectTemplate {
             return Err(Failure::invalid_config(
                 "testConfig",
                 format!(
-                    "{}, when rendered: a document lacks apiVersion or kind",
+                    "{}, when rendered: a document is missing apiVersion or kind",
                     self.template.name()
                 ),
             ));
@@ -103,7 +103,7 @@ impl ObjectTemplate {
         let written = written.unwrap_or_default();
         if !written.is_empty() && !namespace.is_empty() && written != namespace {
             let message = format!(
-                "{}: the object is in namespace {written}, its phase creates it in {namespace}: write {{{{.Namespace}}}}",
+                "{}: the manifest sets namespace {written}, but its phase creates it in {namespace}; use {{{{.Namespace}}}}",
                 self.template.name()
             );
             return Err(Failure::invalid_config("testConfig", message));

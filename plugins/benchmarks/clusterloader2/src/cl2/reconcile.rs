@@ -83,7 +83,7 @@ impl Reconciler {
                 let of_member = self.known(namespace, member).unwrap_or(0);
                 if of_member != there {
                     return Err(format!(
-                        "members of a bundle need equal counts, but in {namespace} there are {there} of `{}` and \
+                        "all objects of a bundle must have the same replica count, but namespace {namespace} has {there} of `{}` and \
                          {of_member} of `{}`",
                         first.basename, member.basename
                     ));
@@ -95,7 +95,9 @@ impl Reconciler {
                 std::cmp::Ordering::Less => (there..replicas, Verb::Create),
             };
             if units.len() as u64 + indices.len() as u64 > MAX_ACTIONS {
-                return Err(format!("a phase has more than {MAX_ACTIONS} actions"));
+                return Err(format!(
+                    "the phase exceeds the limit of {MAX_ACTIONS} actions"
+                ));
             }
             units.extend(indices.map(|index| Unit {
                 namespace: at as u32,

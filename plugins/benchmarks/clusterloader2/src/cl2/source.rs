@@ -102,7 +102,7 @@ impl Sources {
         notes.extend(key_twice(&template, &text));
         if documents.len() > 1 {
             notes.push(format!(
-                "{path} has several documents; the first one counts"
+                "{path} contains multiple documents; only the first is used"
             ));
         }
         Ok((documents.into_iter().next().unwrap_or_default(), text))
@@ -113,7 +113,7 @@ impl Sources {
 pub fn key_twice(template: &Template, text: &str) -> Option<String> {
     let twice = workload::key_twice(text)?;
     Some(format!(
-        "{}, when rendered: {twice}; the last one counts",
+        "{}, when rendered: {twice}; the last value is used",
         template.name()
     ))
 }

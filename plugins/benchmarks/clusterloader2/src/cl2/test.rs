@@ -92,7 +92,7 @@ impl Test {
         let steps = flattened.steps;
         let missing = sources.skipped_steps.iter();
         let missing = missing.filter(|name| !left_out.contains(name));
-        notes.extend(missing.map(|name| format!("skipSteps: there is no step `{name}`")));
+        notes.extend(missing.map(|name| format!("skipSteps: step `{name}` not found")));
 
         let prefix = config
             .namespace
@@ -135,7 +135,7 @@ impl Test {
             unknown
                 .0
                 .iter()
-                .map(|path| format!("nothing reads the key {path}")),
+                .map(|path| format!("unknown key {path} is ignored")),
         );
         Ok(Self {
             name: config.name,
@@ -199,7 +199,7 @@ impl TestPhase {
             return Err(invalid(
                 "tuningSet",
                 format!(
-                    "there is no `{}`; there are: {}",
+                    "unknown tuning set `{}`; defined tuning sets: {}",
                     phase.tuning_set,
                     known.join(", ")
                 ),
@@ -210,7 +210,10 @@ impl TestPhase {
             Namespaces::List(names) => names,
             Namespaces::Range { min, max, basename } => {
                 if max - min >= 1_000_000 {
-                    return Err(invalid("namespaceRange", "more than a million namespaces"));
+                    return Err(invalid(
+                        "namespaceRange",
+                        "exceeds the limit of one million namespaces",
+                    ));
                 }
                 let basename = basename.unwrap_or_else(|| prefix.to_owned());
                 (min..=max)
@@ -235,8 +238,8 @@ impl TestPhase {
         // The burst is twice the rate limit.
         if sources.client_qps.is_none() && actions > 2.0 * limit && tuning.rate(actions) > limit {
             notes.push(format!(
-                "tuning set `{}`: {limit} requests a second are sent at most, as by ClusterLoader2's clients, 100 for each 100 \
-                 nodes; --set clientQps=0 ends that limit",
+                "tuning set `{}` is limited to {limit} req/s, as in ClusterLoader2 (100 req/s per 100 nodes); \
+                 use --set clientQps=0 to remove the limit",
                 phase.tuning_set
             ));
         }
@@ -293,7 +296,9 @@ impl Flattened<'_> {
                 StepSource::Module { path, params } => (path, params),
             };
             if depth == MAX_MODULE_DEPTH {
-                let message = format!("{path}: modules nest deeper than {MAX_MODULE_DEPTH}");
+                let message = format!(
+                    "{path}: module nesting exceeds the limit of {MAX_MODULE_DEPTH} levels"
+                );
                 return Err(invalid("module", message));
             }
             let (mut document, text) = self.sources.document(&path, &params, self.notes)?;
@@ -323,7 +328,7 @@ fn check_order(calls: &[Call], started: &mut BTreeSet<(String, String)>) -> Resu
             "pause" | "unpause" => {}
             _ if call.task.needs_a_start() && !started.contains(&key) => {
                 let message = format!(
-                    "nothing starts {} with the identifier `{}` before it",
+                    "{} with identifier `{}` has not been started; add a `start` action before this one",
                     call.method, call.identifier
                 );
                 return Err(invalid(&call.path, message));

@@ -75,7 +75,7 @@ pub(super) fn read(
     let name = fields.required_string("name")?;
     if fields.duration_ns("initialDelay")?.unwrap_or(0) > 0 {
         notes.push(format!(
-            "{path}.initialDelay is not waited for, as in ClusterLoader2"
+            "{path}.initialDelay is ignored, as in ClusterLoader2"
         ));
     }
     let mut tunings = Vec::new();
@@ -90,7 +90,10 @@ pub(super) fn read(
     match (tunings.pop(), tunings.pop()) {
         (Some(tuning), None) => Ok((name, tuning)),
         _ => {
-            let message = format!("exactly one load is needed, of {}", KINDS.join(", "));
+            let message = format!(
+                "exactly one of these keys must be set: {}",
+                KINDS.join(", ")
+            );
             Err(invalid(path, message))
         }
     }
@@ -158,7 +161,7 @@ impl Tuning {
                 // ClusterLoader2 rejects a time limit of 0, although its own tests compute 0 for small clusters.
                 if time_limit_ns == 0 {
                     let path = fields.path_of("timeLimit");
-                    notes.push(format!("{path} is 0: all actions start at once"));
+                    notes.push(format!("{path} is 0, so all actions start immediately"));
                 }
                 match kind {
                     "timeLimitedLoad" => Self::TimeLimited { time_limit_ns },

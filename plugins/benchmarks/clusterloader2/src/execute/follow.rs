@@ -76,8 +76,7 @@ impl Followed {
                 Err(failure) if matches!(&*failure.code, "denied" | "forbidden" | "too-large") => {
                     if has_others {
                         let why = failure.message;
-                        let message =
-                            format!("only objects in the test's own namespaces are seen: {why}");
+                        let message = format!("watching only the test's own namespaces: {why}");
                         findings::warning("other-namespaces", &message);
                     }
                 }

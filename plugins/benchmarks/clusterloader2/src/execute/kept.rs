@@ -43,5 +43,5 @@ impl<T> Kept<T> {
 }
 
 fn not_started() -> Trouble {
-    Trouble::Step("it has not been started, or could not be".to_owned())
+    Trouble::Step("the measurement was not started or failed to start".to_owned())
 }

@@ -101,15 +101,15 @@ impl Steps<'_> {
                 findings::warning(
                     "late-actions",
                     &format!(
-                        "{name}: {} of {} actions started late because all places in flight were taken; \
-                         the rate was not that of the tuning set",
+                        "{name}: {} of {} actions started late because the inFlight limit was reached; \
+                         the tuning set's rate was not achieved",
                         outcome.late, outcome.actions
                     ),
                 );
             }
             kperf_sdk::info!(
-                "{name}: {} actions in {}, {} operations/s",
-                outcome.actions,
+                "{name}: {} in {}, {} operations/s",
+                kperf_text::count(outcome.actions, "action"),
                 go_duration::text(outcome.length_ns),
                 outcome.achieved_rate
             );

@@ -42,8 +42,8 @@ const HISTOGRAMS: [(&str, &str); 3] = [
 const WATCH_LISTS: &str = "apiserver_watch_list_duration_seconds";
 
 /// Warning shown before a run without Prometheus.
-pub(super) const OTHERWISE: &str = "APIResponsivenessPrometheus judges requests by the API servers' own histograms, over the whole time \
-     as with useSimpleLatencyQuery; watch-lists are judged only with --prometheus URL";
+pub(super) const OTHERWISE: &str = "APIResponsivenessPrometheus is evaluated from the API servers' histograms over the whole measurement, \
+     as with useSimpleLatencyQuery; evaluating watch-lists requires --prometheus URL";
 
 /// Maximum number of API calls listed in a finding.
 const MAX_TOLD: usize = 5;
@@ -107,13 +107,15 @@ impl Execution<'_> {
         };
         let all = match answered {
             Ok(all) if all.is_empty() => {
-                return Err(Trouble::Step("no request was counted".to_owned()));
+                return Err(Trouble::Step(
+                    "the API server metrics contain no requests".to_owned(),
+                ));
             }
             Ok(all) => all,
             Err(failure) if failure.code == "interrupted" => return Err(Trouble::Run(failure)),
             Err(failure) if limits.are_enforced => {
                 let why = failure.message;
-                let message = format!("whether calls were fast enough is not known: {why}");
+                let message = format!("cannot evaluate the API call latency thresholds: {why}");
                 return Err(Trouble::Step(message));
             }
             Err(failure) => {
@@ -132,13 +134,13 @@ impl Execution<'_> {
         findings::info("slowest-calls", &message);
         for (call, _) in &limits.custom {
             if !all.iter().any(|one| one.call == *call) {
-                let message = format!("{identifier}: customThresholds: there was no {call}");
+                let message = format!("{identifier}: customThresholds: no requests matched {call}");
                 findings::warning("unused-threshold", &message);
             }
         }
         for one in all.iter().filter(|one| !limits.allow(one)) {
             let limit = go_duration::text(limits.limit_ns(&one.call));
-            let message = format!("{}, above its threshold of {limit}", told(one));
+            let message = format!("{}, which exceeds the threshold of {limit}", told(one));
             self.judged("threshold-exceeded", message, limits.are_enforced);
         }
         Ok(())
@@ -251,5 +253,9 @@ fn call_of(sample: &Sample) -> ApiCall {
 
 fn told(one: &Measured) -> String {
     let [.., p99_ns] = one.percentiles_ns;
-    format!("perc99 of {} is {}", one.call, go_duration::text(p99_ns))
+    format!(
+        "p99 latency of {} is {}",
+        one.call,
+        go_duration::text(p99_ns)
+    )
 }

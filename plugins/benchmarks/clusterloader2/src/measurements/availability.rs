@@ -9,8 +9,8 @@ use crate::execute::{Execution, Trouble};
 use crate::summaries::{ApiAvailability, Availability};
 
 /// Warning shown before the run if the test config requests per-host probes.
-pub(super) const LEFT_OUT: &str = "APIAvailability is that of the address that the run uses: machines of the control plane are not asked \
-     one by one";
+pub(super) const LEFT_OUT: &str = "APIAvailability probes only the API server address of the run; individual control plane hosts \
+     are not probed";
 
 #[derive(Clone, Debug)]
 pub enum Task {
@@ -107,7 +107,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     execution.document("APIAvailability", &summary);
     if percent < probed.least_percent {
         let message = format!(
-            "the API server was ready {percent:.2} % of {all} times, {:.2} % were to be",
+            "API server availability was {percent:.2}% over {all} probes, below the threshold of {:.2}%",
             probed.least_percent
         );
         execution.problem("threshold-missed", message);

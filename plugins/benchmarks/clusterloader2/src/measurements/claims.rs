@@ -101,8 +101,8 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
     workload::report_times("claim_allocation", &labels, &allocation, missing);
     if missing > 0 {
         let message = format!(
-            "{identifier}: {missing} of {} claims lack a moment, or the news of their creation and allocation came at once; \
-             they are not in the percentiles",
+            "{identifier}: {missing} of {} claims are excluded from the percentiles because a timestamp is missing, \
+             or their creation and allocation events arrived together",
             stamps.len()
         );
         findings::warning("claims-without-times", &message);

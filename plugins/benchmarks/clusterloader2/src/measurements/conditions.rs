@@ -108,7 +108,7 @@ impl Wanted {
         })?;
         let (least, is_of_cluster) = (self.least, self.place == Place::Cluster);
         let what = match is_of_cluster {
-            true => format!("{} without a namespace", self.kind.kind),
+            true => format!("cluster-scoped {}", self.kind.kind),
             false => self.kind.kind.clone(),
         };
         let mut failed = 0;
@@ -138,14 +138,14 @@ impl Wanted {
                     done: reached.into(),
                     all: least.into(),
                     why: format!(
-                        "of {there} {what} {done} are done and {failed} failed, {least} were to be"
+                        "{what}: {there} found, {done} successful, {failed} failed; expected at least {least}"
                     ),
                 }))
             })
             .await?;
         if failed > self.most_failed {
             let message = format!(
-                "{failed} {what} failed, {} at most were to",
+                "{what}: {failed} failed, which exceeds maxFailedObjectCount ({})",
                 self.most_failed
             );
             return Err(Trouble::Step(message));

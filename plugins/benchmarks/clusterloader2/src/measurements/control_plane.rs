@@ -67,9 +67,9 @@ pub(crate) fn note_login(test: &Test) {
     if test.calls().any(|call| call.method == "TestMetrics")
         && nodes().is_ok_and(|nodes| nodes.iter().any(can_log_in))
     {
-        let message = "TestMetrics goes without CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, for which ClusterLoader2 \
-                       logs in on the control plane if the provider has SSH; what API servers say of themselves and of etcd \
-                       is in the report";
+        let message = "TestMetrics skips CPUProfile, MemoryProfile, BlockProfile and EtcdMetrics, which ClusterLoader2 collects \
+                       from the control plane over SSH if the provider supports it; the report contains the API servers' \
+                       metrics about themselves and etcd";
         findings::warning("not-measured", message);
     }
 }
@@ -251,8 +251,8 @@ impl Scheduling {
             }
             Ok(None) => {
                 let message = format!(
-                    "{identifier}: {METHOD} is left out, as by ClusterLoader2 without SSH: no node is one of the control plane. \
-                     --prometheus URL would measure it"
+                    "{identifier}: {METHOD} is skipped because the cluster has no control plane node, as in ClusterLoader2 \
+                     without SSH; use --prometheus URL to measure it"
                 );
                 findings::info("no-schedulers", &message);
                 Ok(false)

@@ -272,10 +272,14 @@ impl Followed {
                         _ => {}
                     }
                 }
-                Ok(Left::of(&waiting, there, &format!("{kind}s lack pods")))
+                Ok(Left::of(
+                    &waiting,
+                    there,
+                    &format!("{kind}s are missing pods"),
+                ))
             })
             .await?;
-        if let Some(left) = Left::of(&late, there, &format!("{kind}s lacked pods")) {
+        if let Some(left) = Left::of(&late, there, &format!("{kind}s were missing pods")) {
             return Err(Trouble::Step(format!("timed out; {}", left.why)));
         }
         if let Some(pods) = &self.pods {
@@ -398,7 +402,7 @@ impl Followed {
                     done: seen.len() as u64,
                     all: listed.len() as u64,
                     why: format!(
-                        "the watch shows {} {}s, a list {}",
+                        "the watch has not caught up with the list: {} {}s watched, {} listed",
                         seen.len(),
                         self.kind.kind,
                         listed.len()
@@ -435,16 +439,18 @@ impl Followed {
                     .iter()
                     .filter(|pod| is_deleted || is_terminating(pod))
                     .count() as u64;
-                let (state, pods) = match is_deleted {
-                    true => ("deleted ", "pods"),
-                    false => ("", "terminating pods"),
+                let (state, noun) = match is_deleted {
+                    true => ("deleted ", "pod"),
+                    false => ("", "terminating pod"),
                 };
                 Ok((left > 0).then(|| Left {
                     done: 0,
                     all: left,
                     why: format!(
-                        "{left} {pods} of the {state}{kind} {}/{} are still there",
-                        of.namespace, of.name
+                        "{state}{kind} {}/{} still has {}",
+                        of.namespace,
+                        of.name,
+                        kperf_text::count(left, noun)
                     ),
                 }))
             })

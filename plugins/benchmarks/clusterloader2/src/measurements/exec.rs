@@ -45,7 +45,7 @@ impl Command {
             }
             // Do not retry a program that is not allowed or does not exist.
             let program = run::Program::start(&self.words, true).map_err(|failure| {
-                Trouble::Step(format!("`{shown}` is not run: {}", failure.message))
+                Trouble::Step(format!("cannot run `{shown}`: {}", failure.message))
             })?;
             let end = wait(&program, self.timeout_ns, execution).await?;
             if end.exit_code == 0 {

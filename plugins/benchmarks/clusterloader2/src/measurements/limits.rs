@@ -66,7 +66,7 @@ impl Limits {
             if ns > limit_ns {
                 let ns = go_duration::text(ns);
                 return Some(format!(
-                    "perc{percent} of {transition} is {ns}, above its threshold of {limit}"
+                    "p{percent} of {transition} is {ns}, which exceeds the threshold of {limit}"
                 ));
             }
             let at_most = latencies.missing_at_most_ns.iter();
@@ -75,8 +75,8 @@ impl Limits {
             let all = latencies.sorted.len() + latencies.missing;
             (within < (all * percent).div_ceil(100)).then(|| {
                 format!(
-                    "perc{percent} of {transition} is not known to be within its threshold of {limit}: {} of {all} have \
-                     no time",
+                    "cannot confirm that p{percent} of {transition} meets the threshold of {limit}: the latency is unknown \
+                     for {} of {all} objects",
                     latencies.missing
                 )
             })

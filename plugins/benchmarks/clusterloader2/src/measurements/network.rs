@@ -56,13 +56,19 @@ impl Task {
         let servers = fields.required("numberOfServers", Fields::count)?;
         let refused = |key: &str, why: &str| Err(invalid(&fields.path_of(key), why));
         if duration_ns == 0 || duration_ns % SEC != 0 {
-            return refused("duration", "must be whole seconds, 1s at least");
+            return refused(
+                "duration",
+                "must be a whole number of seconds and at least 1s",
+            );
         }
         if METRICS.iter().all(|(known, ..)| *known != protocol) {
             return refused("protocol", "must be TCP, UDP or HTTP");
         }
         if clients == 0 || clients != servers {
-            return refused("numberOfClients", "must be above 0, and numberOfServers");
+            return refused(
+                "numberOfClients",
+                "must be greater than 0 and equal to numberOfServers",
+            );
         }
         Ok(Some(Self::Start(Traffic {
             protocol,
@@ -162,7 +168,7 @@ impl Traffic {
         }
         let why = errors.first();
         Err(Trouble::Step(format!(
-            "{} of {} pairs have numbers: {}",
+            "only {} of {} pod pairs reported metrics: {}",
             numbers.len(),
             self.pairs,
             why.map_or("the pods of a pair must be on different nodes", |why| why)

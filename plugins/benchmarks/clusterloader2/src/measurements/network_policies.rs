@@ -55,7 +55,7 @@ impl TestType {
             "policy-creation" => Ok(Self::PolicyCreation),
             "pod-creation" => Ok(Self::PodCreation),
             _ => {
-                let message = "is neither policy-creation nor pod-creation";
+                let message = "must be policy-creation or pod-creation";
                 Err(invalid(&fields.path_of("testType"), message))
             }
         }
@@ -196,9 +196,9 @@ impl Setup {
         let endpoints = cluster::get(&Kind::new("v1", "Endpoints"), "default", "kubernetes")?;
         let endpoints: Value = serde_json::from_str(&endpoints)?;
         let address = endpoints.pointer("/subsets/0/addresses/0/ip");
-        let address = address.and_then(Value::as_str).ok_or_else(|| {
-            Failure::new("failed", "the Endpoints default/kubernetes have no address")
-        })?;
+        let address = address
+            .and_then(Value::as_str)
+            .ok_or_else(|| Failure::new("failed", "Endpoints default/kubernetes has no address"))?;
         Ok(policy(
             "allow-egress-apiserver",
             &self.namespace,

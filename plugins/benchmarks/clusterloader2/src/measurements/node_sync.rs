@@ -71,8 +71,7 @@ async fn measure(
     let mut waiting = load_balancers(selector)?;
     execution.started.node_sync.keep(Synced::new());
     if waiting.is_empty() {
-        let message =
-            "LoadBalancerNodeSyncLatency: there is no load balancer, so nothing is measured";
+        let message = "LoadBalancerNodeSyncLatency is not measured: no load balancers found";
         findings::warning("no-load-balancers", message);
         return Ok(());
     }
@@ -81,7 +80,7 @@ async fn measure(
     let undo = format!("kubectl label node {node} {EXCLUDED}-");
     // Warn in advance, because a run that is killed cannot report anything.
     let message = format!(
-        "node {node} is taken out of all load balancers; if the run is ended meanwhile, use `{undo}`"
+        "excluding node {node} from all load balancers; if the run is killed, undo this with `{undo}`"
     );
     findings::warning("node-excluded", &message);
     let (all, mut synced) = (waiting.len() as u64, Synced::new());
@@ -112,7 +111,7 @@ async fn measure(
     if let Err(failure) = label(&node, None) {
         let why = &failure.message;
         let message =
-            format!("node {node} may still be left out of load balancers ({why}): use `{undo}`");
+            format!("node {node} may still be excluded from load balancers ({why}); run `{undo}`");
         findings::error("left-behind", &message);
         return measured.and(Err(failure.into()));
     }
@@ -171,7 +170,11 @@ fn candidate() -> Result<String, Trouble> {
     let nodes = Tracker::start(&nodes.capture("/status/conditions/[type=Ready]/status"))?;
     let ready = objects(&nodes).filter(|node| capture(node, 0) == "True");
     let first = ready.map(|node| node.name).min();
-    first.ok_or_else(|| Trouble::Step(format!("no ready node is without the label {EXCLUDED}")))
+    first.ok_or_else(|| {
+        Trouble::Step(format!(
+            "cannot find a ready node without the label {EXCLUDED}"
+        ))
+    })
 }
 
 fn label(node: &str, value: Option<&str>) -> Result<(), Failure> {

@@ -38,7 +38,7 @@ impl Wanted {
                 .capture("/status/conditions")
         })?;
         let wanted = match most {
-            u32::MAX => format!("{least} at least"),
+            u32::MAX => format!("at least {least}"),
             most => format!("{least} to {most}"),
         };
         execution
@@ -54,7 +54,7 @@ impl Wanted {
                 Ok((!(least..=most).contains(&ready)).then(|| Left {
                     done: ready.into(),
                     all: least.into(),
-                    why: format!("{ready} nodes are ready and take pods, {wanted} are wanted"),
+                    why: format!("ready and schedulable nodes: found {ready}, expected {wanted}"),
                 }))
             })
             .await

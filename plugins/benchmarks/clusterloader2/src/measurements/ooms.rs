@@ -73,7 +73,7 @@ impl Allowed {
             let count: u64 = count.and_then(|count| count.parse().ok()).unwrap_or(1);
             if count > 1 {
                 unnamed.push(format!(
-                    "{count} processes were killed on {}, but their common Event names only the last; its kernel log has all",
+                    "{count} processes were OOM-killed on {}, but the aggregated Event names only the last; see the node's kernel log",
                     killed.node
                 ));
             }
@@ -88,7 +88,7 @@ impl Allowed {
             execution.judged("out-of-memory", message, false);
         }
         for Killed { node, process, .. } in &all.failures {
-            let message = format!("{process} was killed on {node}, which had no memory left");
+            let message = format!("{process} was OOM-killed on {node}");
             execution.judged("out-of-memory", message, self.is_enforced);
         }
         Ok(())

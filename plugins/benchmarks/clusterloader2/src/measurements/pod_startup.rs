@@ -159,8 +159,9 @@ impl Execution<'_> {
         });
         if earlier > 0 {
             let message = format!(
-                "{identifier}: {earlier} pods existed before the measurement, and are left out; ClusterLoader2 counts \
-                 them as started in no time"
+                "{identifier}: excluded {} that existed before the measurement; ClusterLoader2 counts such pods with a startup \
+                 latency of 0",
+                kperf_text::count(earlier, "pod")
             );
             findings::warning("earlier-pods", &message);
         }
@@ -201,8 +202,8 @@ impl Execution<'_> {
             findings::warning(
                 "no-scheduler-events",
                 &format!(
-                    "no Event of {scheduler} says when a pod was scheduled: by the definition {} there are no times \
-                     from or to it (Events last an hour; name the scheduler with schedulerName, or use {})",
+                    "no Scheduled events from {scheduler} found, so definition {} has no latencies from or to scheduling; \
+                     events expire after an hour; set schedulerName to the scheduler's name, or use definition {}",
                     Definition::Api2024.name(),
                     Definition::Watch2026.name()
                 ),
@@ -232,7 +233,7 @@ impl Execution<'_> {
                 run::report_distribution(transition.name, &of_set, &values);
                 log(set, startup, &latencies, limits);
                 if latencies.missing > 0 && set == PodSet::All {
-                    lacking.push(format!("{} {}", transition.name, latencies.missing));
+                    lacking.push(format!("{} ({})", transition.name, latencies.missing));
                 }
                 if transition.name == POD_STARTUP && is_judged {
                     self.check(identifier, set, startup, &latencies, limits);
@@ -241,8 +242,8 @@ impl Execution<'_> {
         }
         if !lacking.is_empty() {
             let message = format!(
-                "{identifier}: of {} pods some lack a moment, or the news of two moments came at once; they are not in the \
-                 percentiles of {}",
+                "{identifier}: some of the {} pods are excluded from the percentiles because a timestamp is missing, or two \
+                 events arrived together; excluded pods: {}",
                 startup.count(PodSet::All),
                 lacking.join(", ")
             );
@@ -304,16 +305,22 @@ fn in_words(latencies: &Latencies) -> String {
     let (known, missing) = (latencies.sorted.len(), latencies.missing);
     match (known, missing) {
         (0, 0) => return "no pods".to_owned(),
-        (0, _) => return format!("{missing} pods, none of them with a time"),
+        (0, _) => {
+            return format!(
+                "{}, startup latency not measured",
+                kperf_text::count(missing, "pod")
+            );
+        }
         _ => {}
     }
     let mut text = format!(
-        "{known} pods, half of them started within {}, 99 % within {}",
+        "{}, startup latency p50 {}, p99 {}",
+        kperf_text::count(known, "pod"),
         time(latencies.percentile_ns(50)),
         time(latencies.percentile_ns(99))
     );
     if missing > 0 {
-        text.push_str(&format!(", and {missing} without a time"));
+        text.push_str(&format!(", {missing} more not measured"));
     }
     text
 }

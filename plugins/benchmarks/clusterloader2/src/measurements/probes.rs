@@ -274,7 +274,9 @@ async fn wait_for_targets(
             Ok((done < all).then(|| Left {
                 done,
                 all,
-                why: format!("Prometheus sees {done} of {all} pods in the namespace {NAMESPACE}"),
+                why: format!(
+                    "Prometheus has scraped {done} of {all} probe pods in namespace {NAMESPACE}"
+                ),
             }))
         })
         .await
@@ -291,7 +293,7 @@ fn gather(
     let window = prometheus::window_since(start_ns);
     let (rule, histogram) = probe.series();
     let Some(times) = prometheus::by_rule(rule, histogram, &window)? else {
-        let message = format!("Prometheus has no {histogram} for the last {window}");
+        let message = format!("Prometheus has no samples of {histogram} for the last {window}");
         return Err(Trouble::Step(message));
     };
     prometheus::report_quantiles("prometheus_latency", &times, identifier, execution);

@@ -152,7 +152,9 @@ impl Task {
                 is_enforced,
             } => {
                 if matches!(question, Question::Latency(latency) if latency.lacks_threshold()) {
-                    return Err(Trouble::Step("`start` needs a threshold".to_owned()));
+                    return Err(Trouble::Step(
+                        "`start` requires a threshold parameter".to_owned(),
+                    ));
                 }
                 let started = Started {
                     question: question.clone(),
@@ -223,7 +225,7 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
             findings::warning("measured-otherwise", one);
         }
         for one in asked {
-            let message = format!("{one} needs a Prometheus: name it with --prometheus URL");
+            let message = format!("{one} requires Prometheus; set --prometheus URL");
             findings::warning("not-measured", &message);
         }
     }
@@ -232,7 +234,7 @@ pub(crate) fn note_missing(test: &Test) -> Result<(), Failure> {
 
 /// ClusterLoader2 passes a measurement for which Prometheus has no data, so this is only a warning.
 fn warn_without_data(summary: &str) {
-    let message = format!("{summary} is not measured: Prometheus has no data of it");
+    let message = format!("{summary} is not measured: Prometheus has no data for it");
     findings::warning("not-measured", &message);
 }
 

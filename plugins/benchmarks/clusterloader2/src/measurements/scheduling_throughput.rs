@@ -108,8 +108,8 @@ fn gather(
     let rates = rates(&changes, length_ns, waited_ns, followed.interval_ns);
     if rates.len() as u64 > length_ns / followed.interval_ns {
         let message = format!(
-            "{identifier}: the unfinished last interval counts as a whole one, because a wait ended in it; \
-             ClusterLoader2's longer wait would have finished it"
+            "{identifier}: the incomplete last interval is counted as a full interval because a wait ended in it; \
+             ClusterLoader2 waits longer and would have completed it"
         );
         findings::info("unfinished-interval", &message);
     }
@@ -140,7 +140,7 @@ fn gather(
     }
     if threshold > 0.0 && summary.max < threshold {
         let message = format!(
-            "{} pods a second were scheduled at most, {threshold} were to be",
+            "peak scheduling throughput is {} pods/s, which is below the threshold of {threshold}",
             summary.max
         );
         execution.judged("threshold-missed", message, is_enforced);

@@ -115,7 +115,7 @@ fn start_callers(registry: &str) -> Result<Option<Callers>, Failure> {
     match Callers::start(registry) {
         Err(failure) if failure.code != "interrupted" => {
             let message = format!(
-                "ServiceCreationLatency is not measured beyond the addresses of load balancers, as no pod runs a command: {}",
+                "ServiceCreationLatency is not measured beyond the assignment of load balancer addresses, because exec in the probe pods failed: {}",
                 failure.message
             );
             findings::warning("not-measured", &message);
@@ -151,7 +151,12 @@ impl Followed {
         callers.take_replies();
         let (mut due, now_ns) = (Vec::new(), run::now_ns());
         self.for_each(|service_type, object| {
-            let is_reached = |at: usize| object.stamps.get(at).is_some_and(|at| at.received_ns > 0);
+            let is_reached = |index: usize| {
+                object
+                    .stamps
+                    .get(index)
+                    .is_some_and(|stamp| stamp.received_ns > 0)
+            };
             if let Some(due_ns) = callers.due_ns(&object.uid).filter(|ns| *ns <= now_ns)
                 && (is_reached(ASSIGNED) || !is_assigned_later(service_type))
                 && !is_reached(GONE)
@@ -183,9 +188,9 @@ impl Followed {
     fn left(&mut self, wanted: usize) -> Option<Left> {
         self.call_due_services();
         let (wanted, in_words) = match (wanted, &self.callers) {
-            (AVAILABLE, Some(callers)) => (AVAILABLE, format!("answer; {}", callers.why)),
+            (AVAILABLE, Some(callers)) => (AVAILABLE, format!("are reachable; {}", callers.why)),
             (AVAILABLE, None) => (ASSIGNED, "have an address".to_owned()),
-            _ => (wanted, "are gone".to_owned()),
+            _ => (wanted, "are deleted".to_owned()),
         };
         let all = TYPES.map(|service_type| self.moments(service_type, |stamp| stamp.received_ns));
         let all = all.concat();
@@ -229,7 +234,7 @@ fn gather(identifier: &str, execution: &mut Execution<'_>) -> Result<(), Trouble
         }
     }
     if !is_any {
-        let message = format!("{identifier}: there was no load balancer, so nothing is measured");
+        let message = format!("{identifier} is not measured: no load balancers found");
         findings::warning("no-load-balancers", &message);
     }
     Ok(())

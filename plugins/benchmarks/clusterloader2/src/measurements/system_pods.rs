@@ -174,11 +174,12 @@ impl RestartLimits {
         let numbers = match fields.yaml("restartCountThresholdOverrides")? {
             Value::Null => Vec::new(),
             Value::Object(numbers) => numbers.into_iter().collect(),
-            _ => return Err(invalid(&path, "must be an object, as YAML")),
+            _ => return Err(invalid(&path, "must be a YAML mapping")),
         };
         let numbers = numbers.into_iter().map(|(container, number)| {
             let number = number.as_u64();
-            let number = number.ok_or_else(|| invalid(&path, "must hold whole numbers"));
+            let number =
+                number.ok_or_else(|| invalid(&path, "values must be non-negative integers"));
             Ok((container, number?))
         });
         Ok(Self {
@@ -197,9 +198,9 @@ impl RestartLimits {
                 let most = of(&container.name).or_else(|| of("default")).unwrap_or(0);
                 if container.restart_count > most {
                     violations.push(format!(
-                        "container {} of {} restarted {} times, {most} at most were to be",
-                        container.name, pod.name, container.restart_count
-                    ));
+"container {} of pod {} restarted {}, which exceeds the threshold of {most}",
+container.name, pod.name, kperf_text::count(container.restart_count, "time")
+));
                 }
             }
         }
@@ -230,7 +231,8 @@ fn gather(
     started: Started,
     execution: &mut Execution<'_>,
 ) -> Result<(), Trouble> {
-    let not_started = |parameter: &str| format!("`start` needs `{parameter}: true`, too");
+    let not_started =
+        |parameter: &str| format!("`{parameter}: true` must also be set in the `start` action");
     match (allowed, started.ooms) {
         (Some(allowed), Some(ooms)) => allowed.gather(ooms, execution)?,
         // As in ClusterLoader2, the other parts are still gathered.

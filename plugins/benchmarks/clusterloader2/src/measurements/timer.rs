@@ -29,8 +29,8 @@ pub(crate) struct Timers {
 pub(crate) fn note_shorter_waits(test: &Test) {
     let has = |prefix: &str| test.calls().any(|call| call.method.starts_with(prefix));
     if has("Timer") && has("WaitFor") {
-        let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 looks only every 5 s (30 s for nodes \
-                       and generic objects), and its times are longer by up to that for each wait";
+        let message = "Timer: waits end as soon as their objects are ready; ClusterLoader2 polls only every 5 s (30 s for nodes \
+                       and generic objects), so its durations are longer by up to one poll interval per wait";
         findings::info("measured-otherwise", message);
     }
 }
@@ -58,7 +58,7 @@ impl Task {
             }
             Self::Stop { label } => {
                 let Some(started_ns) = timers.started_ns.remove(label) else {
-                    let message = format!("the timer {label} was not started");
+                    let message = format!("timer `{label}` was not started");
                     return Err(Trouble::Step(message));
                 };
                 let ns = run::now_ns().saturating_sub(started_ns);

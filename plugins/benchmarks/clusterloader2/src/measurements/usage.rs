@@ -95,7 +95,7 @@ impl Usage {
             summary.insert(percent.to_string(), used);
         }
         if summary.values().all(Vec::is_empty) {
-            let none = || Failure::new("not-found", "no kubelet told of a container");
+            let none = || Failure::new("not-found", "no kubelet reported container stats");
             let what = format!("{identifier}: ResourceUsageSummary");
             not_measured(&what, kubelets.why.unwrap_or_else(none))?;
             return Ok(None);
@@ -121,7 +121,7 @@ impl Usage {
                 if most > 0.0 && value > most {
                     let name = &used.name;
                     violations.push(format!(
-                        "{name} uses {value} {unit}, {most} at most were to be"
+                        "{name} uses {value} {unit}, which exceeds the threshold of {most}"
                     ));
                 }
             };

@@ -69,7 +69,7 @@ impl Wanted {
                 Ok((!is_done).then(|| Left {
                     done: as_wanted.into(),
                     all: desired.into(),
-                    why: format!("{as_wanted} of {all} {kind}s are ready, {desired} were to be"),
+                    why: format!("{as_wanted} of {all} {kind}s are ready, expected {desired}"),
                 }))
             })
             .await

@@ -30,7 +30,7 @@ fn phases(of: &[(&str, u32)]) -> Vec<TestPhase> {
     let test = Test::load(&sources, "c.yaml", "t").unwrap();
     match &test.steps[0].work {
         StepWork::Phases(phases) => phases.clone(),
-        StepWork::Measurements(_) => panic!("it has phases"),
+        StepWork::Measurements(_) => panic!("expected a step with phases"),
     }
 }
 

@@ -9,7 +9,7 @@ fn load(workload: &Workload) -> Test {
 
 fn phases(test: &Test) -> Vec<(Vec<String>, u32)> {
     let StepWork::Phases(phases) = &test.steps[1].work else {
-        panic!("the second step creates");
+        panic!("expected phases in the second step");
     };
     phases
         .iter()
@@ -43,7 +43,7 @@ fn what_the_user_writes_is_no_template() {
         ..Workload::default()
     });
     let StepWork::Phases(phases) = &test.steps[1].work else {
-        panic!("the second step creates");
+        panic!("expected phases in the second step");
     };
     let pods = phases[0].bundle[0]
         .0

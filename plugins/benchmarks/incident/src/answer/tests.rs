@@ -18,7 +18,8 @@ fn the_sentence_says_who_how_much_and_for_how_long() {
     };
     assert_eq!(
         answer(suffering.clone()).sentence(),
-        "reads took 9.00ms, during the incident 476ms (× 52.9), 3.1 % failed; back to normal after 41 s"
+        "reads: median latency degraded from a baseline of 9.00ms to 476ms during the incident (× 52.9), \
+             3.1% of requests failed; recovery time 41 s"
     );
     let calm = Suffering {
         is_slower: false,
@@ -27,6 +28,6 @@ fn the_sentence_says_who_how_much_and_for_how_long() {
     };
     assert_eq!(
         answer(calm).sentence(),
-        "reads took 9.00ms, and was no slower during the incident"
+        "reads: no significant latency increase during the incident (baseline 9.00ms)"
     );
 }

@@ -114,8 +114,8 @@ impl Custom {
             Err(failure) if failure.code == "already-exists" => Err(Failure::new(
                 "already-exists",
                 format!(
-                    "{}.cilium.io is defined already: the cluster runs Cilium, or an earlier run was cut off; without it \
-                     running, --install-cilium-crds=false uses what is there",
+                    "CRD {}.cilium.io already exists: the cluster runs Cilium, or an earlier run was aborted; if Cilium is not \
+                     running, pass --install-cilium-crds=false to use the existing CRDs",
                     self.plural
                 ),
             )),
@@ -237,8 +237,8 @@ impl Scenario for CiliumCrList {
 
     fn describe(config: &Config) -> Result<String, Failure> {
         Ok(format!(
-            "Environment: a cluster without Cilium. Workload: {} CiliumIdentities and {} CiliumEndpoints, while all of them \
-             are listed",
+            "Environment: a cluster without Cilium. Workload: {} CiliumIdentities and {} CiliumEndpoints, all of which are \
+             listed by the load",
             config.num_cilium_identities, config.num_cilium_endpoints,
         ))
     }

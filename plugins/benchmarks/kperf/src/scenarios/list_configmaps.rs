@@ -58,8 +58,8 @@ impl Scenario for ListConfigmaps {
 
     fn describe(config: &Config) -> Result<String, Failure> {
         Ok(format!(
-            "Environment: the cluster as it is. Workload: {} ConfigMaps of {} bytes in one namespace, while all ConfigMaps \
-             are listed",
+            "Environment: the existing cluster. Workload: {} ConfigMaps of {} bytes in one namespace; the load lists all \
+             ConfigMaps in the cluster",
             config.configmap_amount, config.size,
         ))
     }

@@ -71,7 +71,7 @@ impl Scenario for Node100Job10Pod10k {
     fn describe(config: &Config) -> Result<String, Failure> {
         let nodes = config.nodes.nodes.unwrap_or(NODES);
         Ok(format!(
-            "Environment: {nodes} virtual nodes managed by kwok. Workload: {} Jobs of {} pods; the parallelism of each is {}",
+            "Environment: {nodes} virtual nodes managed by kwok. Workload: {} Jobs of {} pods, each with a parallelism of {}",
             config.jobs, config.pods_per_job, config.parallelism,
         ))
     }
@@ -130,7 +130,7 @@ fn follow(phase: &load::Phase, tracker: &Tracker, config: &Config) -> Result<Str
     run::report_metric("jobs_begun", f64::from(config.jobs), "objects", &[]);
     run::report_metric("jobs_completed", completed as f64, "objects", &[]);
     Ok(format!(
-        "beside them {completed} of {} Jobs were completed",
+        "{completed} of {} background Jobs completed",
         config.jobs
     ))
 }

@@ -81,8 +81,8 @@ impl Scenario for Node100Pod10k {
         milliseconds(&config.interval)?;
         let nodes = config.nodes.nodes.unwrap_or(NODES);
         Ok(format!(
-            "Environment: {nodes} virtual nodes managed by kwok. Workload: {} Deployments of {} pods in all, restarted one \
-             after the other every {}",
+            "Environment: {nodes} virtual nodes managed by kwok. Workload: {} Deployments with {} pods in total, restarted one \
+             at a time every {}",
             config.deployments, config.pods, config.interval,
         ))
     }
@@ -101,7 +101,9 @@ impl Scenario for Node100Pod10k {
             if !settled(number, None)? {
                 return Err(Failure::new(
                     "timeout",
-                    format!("not all pods of benchmark-{number} ran within 10 minutes"),
+                    format!(
+                        "timed out after 10 minutes waiting for the pods of Deployment benchmark-{number} to become available"
+                    ),
                 ));
             }
         }
@@ -252,15 +254,19 @@ fn restarts(phase: &load::Phase, deployments: u32, interval_ms: u64) -> Result<S
                 }
                 return Err(Failure::new(
                     "timeout",
-                    format!("the restart of benchmark-{number} took more than 10 minutes"),
+                    format!(
+                        "timed out after 10 minutes waiting for the restart of Deployment benchmark-{number}"
+                    ),
                 ));
             }
             done += 1;
-            run::progress("restarts beside the load", done, 0);
+            run::progress("Deployment restarts completed", done, 0);
         }
     }
     run::report_metric("restarts_completed", done as f64, "objects", &[]);
-    Ok(format!("beside them {done} restarts were completed"))
+    Ok(format!(
+        "Deployment restarts completed during the load: {done}"
+    ))
 }
 
 /// Returns the JSON size of one pod in bytes, rounded down to whole KiB as in kperf. The pod's name comes from a
@@ -292,7 +298,7 @@ fn milliseconds(text: &str) -> Result<u64, Failure> {
             Failure::invalid_config(
                 "interval",
                 format!(
-                    "interval: `{text}` is no time above 0; write for example 10s, 500ms or 1m"
+                    "invalid interval `{text}`: expected a positive duration such as 10s, 500ms or 1m"
                 ),
             )
         })

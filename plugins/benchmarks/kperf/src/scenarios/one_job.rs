@@ -140,8 +140,8 @@ impl<S: OneJob> Scenario for S {
     fn describe(config: &Config) -> Result<String, Failure> {
         let numbers = S::NUMBERS;
         Ok(format!(
-            "Environment: {} virtual nodes managed by kwok. Workload: 1 Job of {} pods, deployed again and again; its \
-             parallelism is {}, and there are 5 s between two deployments",
+            "Environment: {} virtual nodes managed by kwok. Workload: 1 Job of {} pods with a parallelism of {}, recreated \
+             repeatedly with a pause of 5 s",
             config.nodes.nodes.unwrap_or(numbers.nodes),
             config.pods.unwrap_or(numbers.pods),
             config.parallelism.unwrap_or(numbers.parallelism),

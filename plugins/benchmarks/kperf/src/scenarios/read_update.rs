@@ -101,8 +101,8 @@ impl Scenario for ReadUpdate {
 
     fn describe(config: &Config) -> Result<String, Failure> {
         Ok(format!(
-            "Environment: the cluster as it is. Workload: {} ConfigMaps of {} bytes, each with a watch of its own; {} of the \
-             requests list them, the others patch one",
+            "Environment: the existing cluster. Workload: {} ConfigMaps of {} bytes, each with its own watch; a fraction of {} \
+             of the requests list them, and the rest patch one",
             config.read_update_configmap_total,
             config.read_update_configmap_size,
             config.read_ratio,
@@ -144,7 +144,7 @@ impl Scenario for ReadUpdate {
         run::report_metric("watches", watches.len() as f64, "objects", &[]);
         run::report_metric("watch_events", events as f64, "objects", &[]);
         let text = format!(
-            "beside them {} watches told of {events} events",
+            "{} background watches received {events} events",
             watches.len()
         );
         end::wait(&phase, Work::Done(text))

@@ -80,11 +80,10 @@ impl Scenario for TimeseriesReplay {
         if matches!(config.duration, Some(1 | 2)) {
             return Err(Failure::invalid_config(
                 "duration",
-                "duration: three phases take 3 seconds at least".to_owned(),
+                "duration must be at least 3 seconds, one for each phase".to_owned(),
             ));
         }
-        let text = "Environment: the cluster as it is. Workload: none; lists of pods at 10, 100 and 25 requests a second \
-                    from each runner, one after the other";
+        let text = "Environment: the existing cluster. Workload: none; each runner lists pods at 10, then 100, then 25 req/s";
         Ok(text.to_owned())
     }
 

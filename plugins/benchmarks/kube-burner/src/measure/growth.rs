@@ -15,7 +15,7 @@ pub(super) const NAME: &str = "pvcLatency";
 /// The condition name in thresholds. Documents use `Resize`.
 pub(super) const CONDITION: &str = "Resized";
 /// The name in messages. It differs from `NAME` because PVCs may be measured although none was resized.
-pub(super) const PART: &str = "Resized of pvcLatency";
+pub(super) const PART: &str = "Resized condition of pvcLatency";
 
 const ASKED: &str = "/spec/resources/requests/storage";
 const GIVEN: &str = "/status/capacity/storage";

@@ -362,8 +362,10 @@ pub(crate) fn conditions(measurement: &str) -> Option<Vec<&'static str>> {
     if measurement == policies::NAME {
         return Some(policies::CONDITIONS.to_vec());
     }
-    let known = MEASURES.iter().filter(|known| known.name == measurement);
-    let conditions = known.flat_map(|known| known.conditions);
+    let definitions = MEASURES
+        .iter()
+        .filter(|definition| definition.name == measurement);
+    let conditions = definitions.flat_map(|definition| definition.conditions);
     let mut conditions: Vec<&str> = conditions.map(|(name, _)| *name).collect();
     conditions.extend((measurement == growth::NAME).then_some(growth::CONDITION));
     Some(conditions).filter(|conditions| !conditions.is_empty())

@@ -93,13 +93,13 @@ pub(super) fn judge(
     }
     if all == 0 {
         return Some(format!(
-            "{name}: no time of {condition} was measured, so its threshold of {limit} is not kept"
+            "{name}: {condition} has no latency samples, so its threshold of {limit} failed"
         ));
     }
     (missing > 0).then(|| {
         format!(
-            "{name}: {metric} of {condition} is not known to be within its threshold of {limit}: {missing} of {all} \
-             objects have no time"
+            "{name}: cannot confirm that {metric} of {condition} is within its threshold of {limit}: \
+             no latency sample for {missing} of {all} objects"
         )
     })
 }

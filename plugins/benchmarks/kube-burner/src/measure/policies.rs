@@ -54,7 +54,7 @@ impl Policies {
         };
         if execution.has_probed.replace(true) {
             let message = format!(
-                "kube-burner's proxy and pods serve one job of a run, and {} is the second",
+                "kube-burner's proxy and pods support only one job per run, and {} is not the first",
                 job.name
             );
             return Err(Failure::new("invalid", message));
@@ -125,7 +125,7 @@ impl Policies {
         let all = self.probes.by_policy.len();
         if let missing @ 1.. = all - last_ns.len() {
             let message = format!(
-                "{NAME}: {missing} of {all} policies had connections that were not open at the end of the job; give it a longer jobPause"
+                "{NAME}: {missing} of {all} policies had connections that were still blocked at the end of the job; increase jobPause"
             );
             findings::warning("not-measured", &message);
         }
@@ -161,7 +161,8 @@ fn check_enforced(
         }
     }
     let message = format!(
-        "{} of {} connections were open before their policies: the network enforces none, no policy denies the rest, or the clocks of nodes are behind",
+        "{} of {} connections were open before their policies were created: the network plugin does not enforce \
+         policies, there is no default-deny policy, or the node clocks are behind",
         early.len(),
         opened.len()
     );

@@ -67,7 +67,11 @@ impl Pprof {
     }
 
     pub(super) fn collect(&self, moment: &str) -> Result<(), Failure> {
-        run::progress(&format!("profiles at the {moment} of {}", self.job), 0, 0);
+        run::progress(
+            &format!("collect profiles at the {moment} of {}", self.job),
+            0,
+            0,
+        );
         for Profile(name, call) in self.call(workload::NOW)? {
             let name = format!("{name}-{}-{moment}", self.job);
             or_warn(workload::reply(&call).map(|reply| report(&name, &reply.body)))?;
@@ -108,7 +112,7 @@ impl PprofTarget {
         };
         let pods = cluster::list(&Kind::new("v1", "Pod"), &scope)?;
         if pods.is_empty() {
-            let message = format!("there is no pod for the target {}", self.name);
+            let message = format!("no pod found for pprof target {}", self.name);
             return Err(Failure::new("not-found", message));
         }
         let call = |pod: &String| {
@@ -149,7 +153,7 @@ fn report(name: &str, profile: &[u8]) {
 fn or_warn(result: Result<(), Failure>) -> Result<(), Failure> {
     match result {
         Err(failure) if failure.code != "interrupted" => {
-            let message = format!("pprof lacks a profile: {}", failure.message);
+            let message = format!("pprof could not collect a profile: {}", failure.message);
             findings::warning("not-measured", &message);
             Ok(())
         }
@@ -177,7 +181,8 @@ fn start_collectors(labels: &BTreeMap<String, String>) -> Result<(), Failure> {
         run::progress(&format!("wait for {COLLECTOR}"), 0, 0);
         run::sleep(200)?;
     }
-    let message = format!("not all pods of {COLLECTOR} were ready within five minutes");
+    let message =
+        format!("timed out after 5 minutes waiting for the pods of {COLLECTOR} to become ready");
     Err(Failure::new("timeout", message))
 }
 

@@ -23,7 +23,7 @@ const IMAGE: &str = "quay.io/kube-burner/fedora-nc:latest";
 const LATE_NS: u64 = 1_000_000_000;
 /// Arguments: the timeout in seconds, then each `host/port`.
 const SCRIPT: &str = r#"for to; do until timeout 0.2 bash -c ': </dev/tcp/$0' "$to" 2>/dev/null; do
-    [ "$SECONDS" -lt "$0" ] || { echo "$to does not answer within svcTimeout" >&2; exit 1; }; sleep 0.05; done; done"#;
+    [ "$SECONDS" -lt "$0" ] || { echo "$to did not respond within svcTimeout" >&2; exit 1; }; sleep 0.05; done; done"#;
 
 pub(super) struct Services(Rc<RefCell<Calls>>);
 
@@ -96,8 +96,8 @@ impl Services {
             .count() as u64;
         let all = calls.calls.len() as u64 + calls.late + waiting;
         let mut why = match waiting {
-            0 => "some were called too late".to_owned(),
-            _ => format!("{waiting} got no endpoint or no address"),
+            0 => "some probes started too late".to_owned(),
+            _ => format!("{waiting} had no endpoint or no address"),
         };
         let mut times_ns = Vec::new();
         for (begin_ns, call) in calls.calls.drain(..) {
@@ -111,7 +111,7 @@ impl Services {
         }
         if let missing @ 1.. = all - times_ns.len() as u64 {
             let message =
-                format!("serviceLatency has no time of {missing} of {all} Services: {why}");
+                format!("serviceLatency has no sample for {missing} of {all} Services: {why}");
             findings::warning("not-measured", &message);
         }
         Ok((times_ns, all))

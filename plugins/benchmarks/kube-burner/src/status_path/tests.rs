@@ -64,15 +64,15 @@ fn published_filters_are_understood() {
 #[test]
 fn another_filter_is_refused() {
     for (key, says) in [
-        (".a | length", "`length` is not understood"),
-        (".a) | .b", "`) | .b` is not understood"),
-        ("(.a", "`)` is missing"),
+        (".a | length", "unsupported jq syntax at `length`"),
+        (".a) | .b", "unsupported jq syntax at `) | .b`"),
+        ("(.a", "expected `)`"),
         (
             r#".a[] | select(.b == "c" and .d)"#,
-            "`)` is missing before `and .d)`",
+            "expected `)` before `and .d)`",
         ),
-        (".a[] | .b | .c", "`[]` is understood before"),
-        (r#".a | select(.b == "c")"#, "after `[]` only"),
+        (".a[] | .b | .c", "`[]` is supported only before"),
+        (r#".a | select(.b == "c")"#, "only after `[]`"),
     ] {
         let refused = checked(key, "x").unwrap_err();
         assert!(refused.contains(says), "{key}: {refused}");

@@ -112,7 +112,7 @@ impl<'p> Entry<'p> {
                 let name = manifest.name().ok_or_else(|| {
                     Failure::invalid_config(
                         "object.templateFile",
-                        "a steady state needs objects with names of their own, not generateName",
+                        "a steady-state workload requires metadata.name; generateName is not supported",
                     )
                 })?;
                 let kind = Kind::from(&self.plan.kind);

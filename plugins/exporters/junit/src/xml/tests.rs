@@ -18,7 +18,7 @@ fn suite(text: &str) -> Suite {
                 skipped: None,
             },
             Case {
-                name: "left out".to_owned(),
+                name: "skipped".to_owned(),
                 length_ns: 0,
                 failures: Vec::new(),
                 skipped: Some(text.to_owned()),
@@ -61,7 +61,7 @@ fn the_layout_is_clusterloader2_s() {
          \x20     </testcase>\n\
          \x20     <testcase name=\"passes\" classname=\"a\" time=\"0\">\n\
          \x20     </testcase>\n\
-         \x20     <testcase name=\"left out\" classname=\"a\" time=\"0\">\n\
+         \x20     <testcase name=\"skipped\" classname=\"a\" time=\"0\">\n\
          \x20         <skipped message=\"a\"></skipped>\n\
          \x20     </testcase>\n\
          \x20 </testsuite>\n"

@@ -53,7 +53,7 @@ fn the_old_object_is_there_without_errors_and_bounded_with_many() {
     );
     let many = report::counts([("unknown/x", u64::MAX)]);
     let ErrorStats::Classic(stats) = error_stats(&many, Style::Classic) else {
-        panic!("asked for the old form")
+        panic!("expected the classic format")
     };
     assert_eq!(stats.unknown_errors.len(), 1_000);
 }

@@ -32,7 +32,7 @@ fn hostile_names_stay_one_step_within_the_limit() {
         assert!(!name.contains('/') && !name.chars().any(char::is_control));
         assert!(name.ends_with(".json"));
     }
-    assert_ne!(all[1], all[2], "cut names are told apart");
+    assert_ne!(all[1], all[2], "truncated names must be unique");
 }
 
 #[test]

@@ -88,6 +88,6 @@ fn a_broken_encoding_is_an_error_and_never_a_panic() {
         Latency::read(&lying, &[0.1])
             .unwrap_err()
             .message
-            .contains("4 values")
+            .contains("count is 4")
     );
 }

@@ -15,7 +15,7 @@ fn a_log_that_is_newest_first_is_sorted_or_refused() {
     kperf_sdk::testing::file("log", lines.collect::<String>());
     let open = |most| Log::ahead(rules("log"), (most, 1 << 20), 0);
     let summary = open(30).unwrap().summary();
-    assert_eq!(summary, "log: 20 requests in 1900.0 s, 0 of them watches");
+    assert_eq!(summary, "log: 20 requests in 1900.0 s (watches: 0)");
     let refusal = open(10).err().unwrap().message;
     assert!(refusal.contains("--order=asc"), "{refusal}");
 }
@@ -39,7 +39,7 @@ fn a_log_that_is_longer_than_what_is_read_ahead_is_sent_to_its_end() {
     assert!(times.is_sorted());
     let summary = log.summary();
     assert!(summary.contains("1000 requests in 9999.0 s"), "{summary}");
-    assert!(summary.contains("9000 writes"), "{summary}");
+    assert!(summary.contains("9000 x write"), "{summary}");
 }
 
 #[test]

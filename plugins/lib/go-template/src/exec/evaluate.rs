@@ -77,7 +77,7 @@ impl<'t, 'd> Run<'t, 'd> {
             }
             return Err(Located::new(
                 first.at,
-                "can't give an argument to what is not a function",
+                "can't give argument to non-function",
             ));
         }
         self.operand(first)

@@ -25,13 +25,13 @@ pub(super) fn string(value: &Value) -> Result<&str, String> {
 pub(super) fn list(value: &Value) -> Result<&Vec<Value>, String> {
     value
         .as_array()
-        .ok_or_else(|| format!("a list is needed, not a value of type {}", type_name(value)))
+        .ok_or_else(|| format!("expected a list, got {}", type_name(value)))
 }
 
 pub(super) fn map(value: &Value) -> Result<&Map<String, Value>, String> {
     value
         .as_object()
-        .ok_or_else(|| format!("a dict is needed, not a value of type {}", type_name(value)))
+        .ok_or_else(|| format!("expected a dict, got {}", type_name(value)))
 }
 
 /// Formats a value like Go's `%v`.

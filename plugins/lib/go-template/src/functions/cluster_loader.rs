@@ -75,7 +75,7 @@ fn to_int(value: f64) -> Result<i64, String> {
     if value.is_finite() && (-9.2e18..=9.2e18).contains(&value) {
         return Ok(value as i64);
     }
-    Err(format!("{value} does not fit an int"))
+    Err(format!("{value} overflows int"))
 }
 
 fn floats(arguments: &[Value]) -> Result<Vec<f64>, String> {
@@ -98,12 +98,12 @@ fn numbers(functions: &mut Functions) {
         }),
         ("Subtract", Arity::exactly(2), |numbers| match numbers {
             [left, right] => Ok(left - right),
-            _ => Err("two numbers are needed".to_owned()),
+            _ => Err("expected two numbers".to_owned()),
         }),
         ("Divide", Arity::exactly(2), |numbers| match numbers {
             [_, right] if *right == 0.0 => Err("division by zero".to_owned()),
             [left, right] => Ok(left / right),
-            _ => Err("two numbers are needed".to_owned()),
+            _ => Err("expected two numbers".to_owned()),
         }),
         ("Max", Arity::at_least(0), |_| Ok(0.0)),
         ("Min", Arity::at_least(0), |_| Ok(0.0)),
@@ -141,7 +141,7 @@ fn length(value: &Value) -> Result<usize, String> {
     usize::try_from(count)
         .ok()
         .filter(|count| *count <= MAX_LENGTH)
-        .ok_or_else(|| format!("length {count} is not within 0 to {MAX_LENGTH}"))
+        .ok_or_else(|| format!("length {count} must be between 0 and {MAX_LENGTH}"))
 }
 
 fn lists_and_texts(functions: &mut Functions) {
@@ -195,7 +195,7 @@ fn lists_and_texts(functions: &mut Functions) {
         let tabs = usize::try_from(tabs)
             .ok()
             .filter(|tabs| *tabs <= 1_000)
-            .ok_or_else(|| format!("an indent of {tabs} is not within 0 to 1000"))?;
+            .ok_or_else(|| format!("indent {tabs} must be between 0 and 1000"))?;
         let indent = "  ".repeat(tabs);
         Ok(yaml_scalar(text)
             .replace('\n', &format!("\n{indent}"))
@@ -285,7 +285,7 @@ fn random(functions: &mut Functions, seed: u64) {
     functions.insert("RandInt", Arity::exactly(1), move |arguments| {
         let max = to_int(to_float(argument(arguments, 0))?)?;
         if max < 0 {
-            return Err(format!("invalid argument: {max} is below 0"));
+            return Err(format!("invalid argument: {max} is negative"));
         }
         let mut random = stream.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(random.between(0, max).into())

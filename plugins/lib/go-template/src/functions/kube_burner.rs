@@ -18,14 +18,15 @@ type Call = fn(&[Value]) -> Result<Value, String>;
 const TABLE: [(&str, usize, Call); 6] = [
     ("Binomial", 2, |all| {
         let [n, k] = [0, 1].map(|index| int(argument(all, index)));
-        let count = binomial(n, k).ok_or_else(|| format!("there is no binomial of {n} and {k}"))?;
+        let count = binomial(n, k)
+            .ok_or_else(|| format!("cannot compute the binomial coefficient of {n} and {k}"))?;
         Ok(count.into())
     }),
     ("IndexToCombination", 4, |all| {
         let [index, n, k] = [1, 2, 3].map(|index| int(argument(all, index)));
-        combination(index, n, k)
-            .map(Value::from)
-            .ok_or_else(|| format!("{n} things have no combination {index} of {k}"))
+        combination(index, n, k).map(Value::from).ok_or_else(|| {
+            format!("index {index} is out of range for combinations of {k} out of {n} elements")
+        })
     }),
     ("GetSubnet24", 1, |all| {
         let index = int(argument(all, 0));
@@ -52,7 +53,12 @@ const TABLE: [(&str, usize, Call); 6] = [
                 let first = iteration.checked_mul(count)?;
                 addresses.get(first..first.checked_add(count)?)
             });
-        let missing = || format!("there are only {} addresses", addresses.len());
+        let missing = || {
+            format!(
+                "address range is out of bounds for a list of length {}",
+                addresses.len()
+            )
+        };
         Ok(of_iteration.ok_or_else(missing)?.join(" ").into())
     }),
 ];

@@ -125,7 +125,8 @@ const CHANGING: &[&str] = &[
     "mustMergeOverwrite",
 ];
 
-const NO_KEYS: &str = "templates make no keys, certificates and passwords here; write them as text";
+const NO_KEYS: &str =
+    "templates cannot generate keys, certificates or passwords; provide them as literal text";
 
 const REFUSED: &[(&str, &str)] = &[
     ("bcrypt", NO_KEYS),
@@ -143,7 +144,7 @@ const REFUSED: &[(&str, &str)] = &[
     ("decryptAES", NO_KEYS),
     (
         "getHostByName",
-        "templates ask no name servers here; write the address",
+        "templates cannot make DNS lookups; use the IP address",
     ),
 ];
 

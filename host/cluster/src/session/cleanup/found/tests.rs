@@ -8,14 +8,14 @@ fn what_holds_is_said() {
     for (metadata, holding) in [
         (json!({}), "not deleted yet"),
         (json!({"finalizers": ["a"]}), "not deleted yet"),
-        (json!({"deletionTimestamp": at}), "being deleted"),
+        (json!({"deletionTimestamp": at}), "terminating"),
         (
             json!({"deletionTimestamp": at, "finalizers": ["x.io/a"]}),
-            "waits for finalizer x.io/a",
+            "waiting for finalizer x.io/a",
         ),
         (
             json!({"deletionTimestamp": at, "finalizers": ["a", "b"]}),
-            "waits for finalizers a, b",
+            "waiting for finalizers a, b",
         ),
     ] {
         assert_eq!(Found::new(&metadata).holding, holding);

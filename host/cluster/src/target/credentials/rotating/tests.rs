@@ -10,7 +10,7 @@ impl Rotate for Scripted {
     fn next(&mut self, _: bool) -> Result<HeaderValue, String> {
         match self.values.recv() {
             Ok(value) => value.map(HeaderValue::from_static),
-            Err(_) => Err("nothing more".into()),
+            Err(_) => Err("no more values".into()),
         }
     }
 }

@@ -17,7 +17,7 @@ fn kperfs_words_for_what_cannot_be() {
         "name can't contain -controller as suffix"
     );
     for name in ["A", "a_b", "-a", "a.b", "../x", &"a".repeat(51)] {
-        assert!(why(|s| s.name = name.to_owned()).contains("cannot be the name"));
+        assert!(why(|s| s.name = name.to_owned()).contains("invalid nodepool name"));
     }
 }
 
@@ -28,10 +28,10 @@ fn labels_are_labels_and_not_ours() {
             s.node_labels.insert(key.to_owned(), value.to_owned());
         })
     };
-    assert!(with("a b", "c").contains("the key"));
-    assert!(with("UP.io/a", "c").contains("the key"));
-    assert!(with("a", "b c").contains("the value"));
-    assert!(with("type", "x").contains("found by"));
+    assert!(with("a b", "c").contains("invalid label key"));
+    assert!(with("UP.io/a", "c").contains("invalid label key"));
+    assert!(with("a", "b c").contains("invalid label value"));
+    assert!(with("type", "x").contains("reserved"));
     let mut spec = PoolSpec::new("a");
     spec.node_labels
         .insert("example.io/a".into(), String::new());

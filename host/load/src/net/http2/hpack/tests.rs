@@ -82,26 +82,35 @@ fn a_coded_response_is_read() {
         Some(70_000)
     );
     put_literal(&mut block, NOT_INDEXED, CONTENT_LENGTH, b"70001");
-    assert!(Response::parse(&block).is_err(), "two lengths");
+    assert!(
+        Response::parse(&block).is_err(),
+        "conflicting content-length values"
+    );
 }
 
 #[test]
 fn what_breaks_the_rules_is_refused() {
     for (block, why) in [
         (&[][..], "no status"),
-        (&[0x0f, 0x0d, 0x01, b'1'], "not a status first"),
-        (&[0xbe], "an entry of a dynamic table"),
+        (&[0x0f, 0x0d, 0x01, b'1'], "first field is not the status"),
+        (&[0xbe], "dynamic table entry"),
         (&[0x80], "index zero"),
-        (&[0x88, 0x20], "a change of the table in the middle"),
-        (&[0x3f, 0x01, 0x88], "a table where none is allowed"),
-        (&[0x48, 0x03, b'2', b'0'], "a string beyond the block"),
-        (&[0x48, 0x02, b'2', b'0'], "two digits"),
-        (&[0x48, 0x03, b'2', b'x', b'0'], "no digit"),
+        (
+            &[0x88, 0x20],
+            "table size update in the middle of the block",
+        ),
+        (&[0x3f, 0x01, 0x88], "non-zero table size"),
+        (&[0x48, 0x03, b'2', b'0'], "string longer than the block"),
+        (&[0x48, 0x02, b'2', b'0'], "two-digit status"),
+        (&[0x48, 0x03, b'2', b'x', b'0'], "non-numeric status"),
         (
             &[0x48, 0x7f, 0xff, 0xff, 0xff, 0xff, 0xff],
-            "a number without end",
+            "unterminated integer",
         ),
-        (&[0x88, 0x0f, 0x0d, 0x01, b'x'], "a length that is none"),
+        (
+            &[0x88, 0x0f, 0x0d, 0x01, b'x'],
+            "non-numeric content-length",
+        ),
     ] {
         assert!(Response::parse(block).is_err(), "{why}");
     }

@@ -152,7 +152,7 @@ fn requests_are_numbered_and_answered_in_pieces_of_any_size() {
         frame(kind::DATA, 0, 5, b"x"),
         frame(kind::HEADERS, WHOLE | END, 5, &[0x00, 1, b't', 1, b'r']),
         frame(2, 0, 5, &[0, 0, 0, 0, 1]),
-        frame(0xfe, 0xff, 0, b"of a later standard"),
+        frame(0xfe, 0xff, 0, b"unknown frame type"),
     ]
     .concat();
     for piece in 1..=transcript.len() {
@@ -174,7 +174,7 @@ fn requests_are_numbered_and_answered_in_pieces_of_any_size() {
         assert_eq!(
             notes[0].lines(),
             ["head 200", "data hello", "end Complete"],
-            "pieces of {piece}"
+            "chunks of {piece}"
         );
         assert_eq!(notes[1].lines(), ["head 204", "end Complete"]);
         assert_eq!(notes[2].lines(), ["head 200", "data x", "end Complete"]);
@@ -322,7 +322,10 @@ fn a_slow_stream_gets_its_window_in_portions_and_the_others_keep_theirs() {
     machine
         .receive(&frame(kind::DATA, 0, slow, b"abc"))
         .unwrap();
-    assert!(sent(&mut machine).is_empty(), "no refill by itself");
+    assert!(
+        sent(&mut machine).is_empty(),
+        "a throttled window must not be refilled automatically"
+    );
     assert!(machine.grant(slow, 5));
     assert_eq!(sent(&mut machine)[0].3, [0, 0, 0, 3]);
     assert_eq!(notes.lines(), ["head 200", "data abc"]);
@@ -396,8 +399,8 @@ fn the_announced_length_is_kept() {
     };
     for (body, expected) in [
         (&b"123"[..], "end Complete"),
-        (b"12", "end WrongLength"),
-        (b"1234", "end WrongLength"),
+        (b"12", "end LengthMismatch"),
+        (b"1234", "end LengthMismatch"),
     ] {
         let mut machine = machine(&[]);
         let (_, notes) = get(&mut machine);
@@ -434,7 +437,7 @@ fn a_receiver_that_has_enough_cancels() {
     machine.receive(&frame(kind::DATA, 0, 1, b"ab")).unwrap();
     machine.receive(&frame(kind::DATA, 0, 1, b"cde")).unwrap();
     machine.receive(&frame(kind::DATA, END, 1, b"f")).unwrap();
-    assert_eq!(notes.lines(), ["head 200", "data abcde", "end Enough"]);
+    assert_eq!(notes.lines(), ["head 200", "data abcde", "end Cancelled"]);
     let last = sent(&mut machine).pop().unwrap();
     assert_eq!(last.0, kind::RST_STREAM);
     assert_eq!(last.3, ErrorCode::CANCEL.0.to_be_bytes());
@@ -491,7 +494,10 @@ fn uploads_take_turns_and_wait_for_the_socket() {
             *sent.entry(header.stream).or_default() += header.payload_bytes;
             if header.has(flag::END_STREAM) && !is_first_ended {
                 is_first_ended = true;
-                assert!(sent.len() > 40, "one after the other, not in turns");
+                assert!(
+                    sent.len() > 40,
+                    "uploads were sequential instead of interleaved"
+                );
             }
         }
     }
@@ -530,8 +536,8 @@ fn long_headers_are_cut_into_continuations() {
 fn what_breaks_a_stream_leaves_the_connection() {
     let too_much = 0x7fff_ffff_u32.to_be_bytes();
     for (frames, why) in [
-        (frame(kind::DATA, 0, 1, b"early"), "a body before"),
-        (frame(kind::DATA, END, 1, b""), "an end before"),
+        (frame(kind::DATA, 0, 1, b"early"), "DATA before"),
+        (frame(kind::DATA, END, 1, b""), "ended before"),
         (
             frame(kind::HEADERS, WHOLE, 1, &[0x0f, 13, 1, b'1']),
             "without a status",
@@ -548,7 +554,7 @@ fn what_breaks_a_stream_leaves_the_connection() {
             .concat(),
             "trailers",
         ),
-        (frame(kind::WINDOW_UPDATE, 0, 1, &[0; 4]), "by nothing"),
+        (frame(kind::WINDOW_UPDATE, 0, 1, &[0; 4]), "zero increment"),
         (frame(kind::WINDOW_UPDATE, 0, 1, &too_much), "2^31"),
     ] {
         let mut machine = machine(&[]);
@@ -570,7 +576,7 @@ fn what_breaks_the_connection_is_named() {
     let large = vec![0; DEFAULT_MAX_FRAME_BYTES + 1];
     for (frames, code, why) in [
         (frame(kind::DATA, 0, 0, b"x"), 1, "stream 0"),
-        (frame(kind::DATA, 0, 2, b"x"), 1, "a stream of the server's"),
+        (frame(kind::DATA, 0, 2, b"x"), 1, "server-initiated stream"),
         (frame(kind::HEADERS, WHOLE, 9, &[OK]), 1, "idle"),
         (frame(kind::RST_STREAM, 0, 9, &[0; 4]), 1, "idle reset"),
         (frame(kind::RST_STREAM, 0, 1, &[0; 3]), 6, "reset size"),
@@ -594,7 +600,11 @@ fn what_breaks_the_connection_is_named() {
             "overflow",
         ),
         (frame(kind::WINDOW_UPDATE, 0, 0, &[0; 5]), 6, "update size"),
-        (frame(kind::CONTINUATION, WHOLE, 1, &[OK]), 1, "of nothing"),
+        (
+            frame(kind::CONTINUATION, WHOLE, 1, &[OK]),
+            1,
+            "continuation without headers",
+        ),
         (frame(kind::HEADERS, WHOLE, 1, &[0xbe]), 9, "dynamic entry"),
         (
             frame(kind::HEADERS, WHOLE | flag::PADDED, 1, &[9, OK]),
@@ -682,11 +692,11 @@ fn the_whole_connection_can_be_given_up() {
     sent(&mut machine);
     machine.say_goodbye(Some(Violation {
         code: ErrorCode::PROTOCOL_ERROR,
-        message: "why",
+        message: "reason",
     }));
     let goodbye = sent(&mut machine).pop().unwrap();
     assert_eq!(goodbye.0, kind::GOAWAY);
-    assert_eq!(goodbye.3, b"\0\0\0\0\0\0\0\x01why");
+    assert_eq!(goodbye.3, b"\0\0\0\0\0\0\0\x01reason");
 }
 
 /// Random frames must not cause a panic, and each stream ends at most once.

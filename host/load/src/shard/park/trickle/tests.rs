@@ -34,7 +34,7 @@ fn no_pause_fills_the_window() {
 #[test]
 fn a_fast_server_is_seldom_tried() {
     let paused: Duration = pauses(1000, SLOW).into_iter().sum();
-    assert!(paused < SHORTEST * 10, "{paused:?} in a hundred answers");
+    assert!(paused < SHORTEST * 10, "paused {paused:?} in 100 responses");
 }
 
 #[test]

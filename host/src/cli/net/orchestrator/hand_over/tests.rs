@@ -27,7 +27,7 @@ fn run(errors: [Option<ToolError>; 2]) -> NetworkRun {
 #[test]
 fn only_what_was_measured_counts_as_done() {
     let run = run([None, Some(ToolError::new("malformed", "x"))]);
-    assert_eq!(sentence(&run), "1 of 2 tasks done; lost c");
+    assert_eq!(sentence(&run), "1 of 2 tasks done; lost workers: c");
 }
 
 #[test]

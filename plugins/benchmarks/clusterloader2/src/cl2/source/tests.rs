@@ -7,7 +7,7 @@ fn a_document_is_rendered_and_parsed() {
         "t/a.yaml" => Ok("sum: {{AddInt .Nodes .more}}\nmissing: \"{{.CL2_NONE}}\"".to_owned()),
         "t/twice.yaml" => Ok("a: 1\nb: {c: 1, c: 2}\n".to_owned()),
         "t/two.yaml" => Ok("a: 1\n---\n---\nb: 2".to_owned()),
-        _ => Err("there is no such file".to_owned()),
+        _ => Err("file not found".to_owned()),
     };
     let variables = json!({"Nodes": 3}).as_object().unwrap().clone();
     let sources = Sources::new(Arc::new(read), "t", 1, variables);
@@ -21,11 +21,11 @@ fn a_document_is_rendered_and_parsed() {
     assert_eq!(document["b"]["c"], 2);
     assert_eq!(
         notes[1],
-        "twice.yaml, when rendered: line 2, column 11: b: the key \"c\" stands there twice; the last one counts"
+        "twice.yaml, when rendered: line 2, column 11: b: the key \"c\" stands there twice; the last value is used"
     );
     let (document, _) = sources.document("two.yaml", &more, &mut notes).unwrap();
     assert_eq!(document, json!({"a": 1}));
-    assert!(notes[2].contains("the first one counts"), "{notes:?}");
+    assert!(notes[2].contains("only the first is used"), "{notes:?}");
     let error = sources
         .document("none.yaml", &more, &mut notes)
         .unwrap_err();

@@ -44,7 +44,7 @@ fn random_times_lie_within_the_limit() {
     assert_eq!(
         drawn,
         times(tuning.clone(), 10_000),
-        "the same seed draws the same"
+        "the same seed must produce the same schedule"
     );
     assert_ne!(drawn, schedule(&tuning, 10_000, &mut Random::new(8)));
 }

@@ -218,7 +218,7 @@ impl Limits {
         let entries = match fields.yaml("customThresholds")? {
             Value::Null => Vec::new(),
             Value::Array(entries) => entries,
-            _ => return Err(invalid(&path, "must be a list of limits, as YAML")),
+            _ => return Err(invalid(&path, "must be a YAML list of thresholds")),
         };
         for entry in &entries {
             let mut entry = Fields::of(entry, path.clone())?;
@@ -231,7 +231,12 @@ impl Limits {
             };
             match entry.duration_ns("threshold")? {
                 Some(limit_ns) if limit_ns > 0 => custom.push((call, limit_ns)),
-                _ => return Err(invalid(&entry.path_of("threshold"), "must be above 0")),
+                _ => {
+                    return Err(invalid(
+                        &entry.path_of("threshold"),
+                        "must be greater than 0",
+                    ));
+                }
             }
         }
         let summary = fields.string("summaryName")?;

@@ -73,8 +73,12 @@ impl Controller {
     pub(super) fn shortfall(&self, kind: &str, tolerance: Tolerance) -> Option<String> {
         self.missing(kind, tolerance).or_else(|| {
             let terminating = self.terminating(kind).unwrap_or(0);
-            (terminating > 0 && tolerance.missing_pods == 0)
-                .then(|| format!("{terminating} pods are terminating"))
+            (terminating > 0 && tolerance.missing_pods == 0).then(|| {
+                format!(
+                    "{} terminating",
+                    kperf_text::count_as(terminating, "pod is", "pods are")
+                )
+            })
         })
     }
 
@@ -84,7 +88,7 @@ impl Controller {
             let active = self.status("active");
             if active > self.parallelism {
                 return Some(format!(
-                    "{active} pods are there, {} shall be",
+                    "too many pods: found {active}, expected {}",
                     self.parallelism
                 ));
             }
@@ -99,7 +103,7 @@ impl Controller {
         let observed = self.status("observedGeneration");
         if observed < self.generation {
             return Some(format!(
-                "its controller has seen generation {observed} of {}",
+                "observedGeneration is {observed}, expected {}",
                 self.generation
             ));
         }
@@ -120,7 +124,7 @@ impl Controller {
         let has_updated = matches!(kind, "Deployment" | "StatefulSet" | "DaemonSet");
         let enough = |pods: u64| pods + tolerance.missing_pods >= desired;
         if there > desired {
-            return Some(format!("{there} pods are there, {desired} shall be"));
+            return Some(format!("too many pods: found {there}, expected {desired}"));
         }
         if !enough(ready) {
             return Some(format!("{ready} of {desired} pods are ready"));

@@ -22,7 +22,7 @@ fn each_percentile_has_its_limit() {
     );
     assert_eq!(
         limits(5 * SEC, 9 * SEC, 8 * SEC).violations(&latencies),
-        ["perc99 of pod_startup is 10s, above its threshold of 8s"]
+        ["p99 of pod_startup is 10s, which exceeds the threshold of 8s"]
     );
     assert_eq!(limits(1, 1, 1).violations(&latencies).len(), 3);
 }
@@ -44,7 +44,7 @@ fn pods_without_a_time_may_have_taken_long() {
     assert_eq!(
         limits.violations(&latencies(98, 2)),
         [
-            "perc99 of pod_startup is not known to be within its threshold of 1s: 2 of 100 have no time"
+            "cannot confirm that p99 of pod_startup meets the threshold of 1s: the latency is unknown for 2 of 100 objects"
         ]
     );
     assert_eq!(limits.violations(&latencies(0, 3)).len(), 3);
@@ -57,9 +57,9 @@ fn pods_without_a_time_may_have_taken_long() {
     assert_eq!(
         [latencies(3, 0), latencies(3, 2), latencies(0, 2)].map(|one| in_words(&one)),
         [
-            "3 pods, half of them started within 1.00s, 99 % within 1.00s",
-            "3 pods, half of them started within 1.00s, 99 % within 1.00s, and 2 without a time",
-            "2 pods, none of them with a time",
+            "3 pods, startup latency p50 1.00s, p99 1.00s",
+            "3 pods, startup latency p50 1.00s, p99 1.00s, 2 more not measured",
+            "2 pods, startup latency not measured",
         ]
     );
     assert_eq!(in_words(&latencies(0, 0)), "no pods");

@@ -64,7 +64,7 @@ impl Limits {
             let within = 100.0 * at_most(*seconds) / at_most(f64::INFINITY);
             if within < *percent {
                 violations.push(format!(
-                    "{name}: {within:.1} % took {seconds} s at most, {percent} % were to"
+                    "{name}: {within:.1}% of operations finished within {seconds} s, below the threshold of {percent}%"
                 ));
             }
             summary.extend((!buckets.is_empty()).then_some((name, buckets)));

@@ -74,11 +74,11 @@ impl Latency {
             Component::MetricsServer => {
                 let histogram = "apiserver_request_sli_duration_seconds";
                 let selector = r#"group="metrics.k8s.io",resource="pods",scope="cluster""#;
-                ("requests for metrics", of_all(histogram, selector)?)
+                ("metrics API requests", of_all(histogram, selector)?)
             }
         };
         let Some(times) = times else {
-            let message = format!("Prometheus has no numbers of {of} for the last {window}");
+            let message = format!("Prometheus has no data for {of} in the last {window}");
             return Err(Trouble::Step(message));
         };
         report_quantiles("prometheus_latency", &times, identifier, execution);

@@ -67,7 +67,10 @@ impl Queries {
         for query in &self.queries {
             let samples = ask(&query.expression.replace("%v", window))?;
             if samples.is_empty() {
-                let message = format!("{} {}: no values", self.metric, query.name);
+                let message = format!(
+                    "{} {}: the query returned no samples",
+                    self.metric, query.name
+                );
                 if query.needs_samples {
                     violations.push(message);
                 } else {
@@ -93,7 +96,7 @@ impl Queries {
                 });
                 if item.data.contains_key(&query.name) {
                     violations.push(format!(
-                        "{}: there are several values: add what tells them apart to the dimensions",
+                        "{}: the query returned multiple samples; add the labels that distinguish them to `dimensions`",
                         query.name
                     ));
                 } else {
@@ -128,11 +131,16 @@ impl Query {
     /// Returns a message if `value` violates the threshold.
     fn violation(&self, value: f64) -> Option<String> {
         let limit = self.limit?;
-        let (is_missed, most) = match self.is_lower_bound {
-            true => (value < limit, "least"),
-            false => (value > limit, "most"),
+        let (is_violated, relation) = match self.is_lower_bound {
+            true => (value < limit, "is below"),
+            false => (value > limit, "exceeds"),
         };
-        is_missed.then(|| format!("{} is {value}, {limit} at {most} was to be", self.name))
+        is_violated.then(|| {
+            format!(
+                "{} is {value}, which {relation} the threshold of {limit}",
+                self.name
+            )
+        })
     }
 }
 
@@ -153,7 +161,7 @@ mod tests {
         assert_eq!(query(Some(5.0), false).violation(5.0), None);
         assert_eq!(
             query(Some(5.0), false).violation(6.5).unwrap(),
-            "Perc99 is 6.5, 5 at most was to be"
+            "Perc99 is 6.5, which exceeds the threshold of 5"
         );
         assert!(query(Some(5.0), true).violation(4.0).is_some());
     }

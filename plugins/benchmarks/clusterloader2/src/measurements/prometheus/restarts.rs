@@ -23,7 +23,7 @@ impl AllowedRestarts {
         let entries = match fields.yaml("customAllowedRestarts")? {
             Value::Null => Vec::new(),
             Value::Array(entries) => entries,
-            _ => return Err(invalid(&path, "must be a list, as YAML")),
+            _ => return Err(invalid(&path, "must be a YAML list")),
         };
         let mut by_pod = Vec::new();
         for entry in &entries {
@@ -58,17 +58,18 @@ impl AllowedRestarts {
 
     /// Returns a message for each container that restarted too often.
     fn violations(&self, all: &[ContainerRestarts]) -> Vec<String> {
-        let violation = |one: &ContainerRestarts| {
-            let own = self.by_pod.iter();
-            let own = own.filter(|(pattern, _)| matches(pattern, &one.pod));
-            let most = own.map(|(_, most)| *most).fold(self.default, u64::max);
-            (one.restart_count > most).then(|| {
-                format!(
-                    "container {} of {}/{} restarted {} times, {most} at most were to be",
-                    one.container, one.namespace, one.pod, one.restart_count
-                )
+        let violation =
+            |one: &ContainerRestarts| {
+                let own = self.by_pod.iter();
+                let own = own.filter(|(pattern, _)| matches(pattern, &one.pod));
+                let most = own.map(|(_, most)| *most).fold(self.default, u64::max);
+                (one.restart_count > most).then(|| {
+format!(
+"container {} of pod {}/{} restarted {}, which exceeds the threshold of {most}",
+one.container, one.namespace, one.pod, kperf_text::count(one.restart_count, "time")
+)
             })
-        };
+            };
         all.iter().filter_map(violation).collect()
     }
 }

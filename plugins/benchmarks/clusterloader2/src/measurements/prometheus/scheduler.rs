@@ -43,8 +43,8 @@ pub(in crate::measurements) fn ask_scheduler(
     };
     let (Some(e2e), Some(algorithm)) = (one(E2E)?, one(ALGORITHM)?) else {
         let message = format!(
-            "{method} {identifier}: Prometheus has no numbers of the scheduler for the last {window}; does it look at \
-             the scheduler?"
+            "{method} {identifier}: Prometheus has no scheduler metrics for the last {window}; check that it scrapes \
+             the scheduler"
         );
         findings::warning("not-measured", &message);
         return Ok(false);
@@ -92,7 +92,7 @@ pub(super) fn ask_throughput(
         "max_over_time(sum(irate(apiserver_request_total{{{BINDINGS}}}[1m]))[{window}:5s])"
     ))?;
     let Some(most) = samples.first().map(|sample| sample.value) else {
-        let message = format!("Prometheus has no numbers of scheduled pods for the last {window}");
+        let message = format!("Prometheus has no data on scheduled pods for the last {window}");
         return Err(Trouble::Step(message));
     };
     let labels = [
@@ -102,6 +102,8 @@ pub(super) fn ask_throughput(
     ];
     run::report_metric("scheduling_throughput", most, "objects-per-second", &labels);
     execution.document("SchedulingThroughputPrometheus", &json!({ "max": most }));
-    let violation = format!("{most} pods a second were scheduled at most, {least} were to be");
+    let violation = format!(
+        "peak scheduling throughput is {most} pods/s, which is below the threshold of {least}"
+    );
     Ok((most < least).then_some(violation).into_iter().collect())
 }

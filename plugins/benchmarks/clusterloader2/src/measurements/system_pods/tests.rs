@@ -37,7 +37,7 @@ fn only_restarts_of_the_test_count() {
     };
     assert_eq!(
         limits(&[]).violations(&now),
-        ["container etcd of etcd restarted 2 times, 0 at most were to be"]
+        ["container etcd of pod etcd restarted 2 times, which exceeds the threshold of 0"]
     );
     assert!(limits(&[("default", 2)]).violations(&now).is_empty());
     assert_eq!(

@@ -124,7 +124,10 @@ impl Kubelets {
                     Ok(Some(reply)) => self.add(&asked.node, &reply.body),
                     Err(failure) if matches!(&*failure.code, "interrupted" | "closed") => break,
                     Err(failure) => {
-                        let message = format!("the kubelet of {}: {}", asked.node, failure.message);
+                        let message = format!(
+                            "cannot scrape the kubelet of node {}: {}",
+                            asked.node, failure.message
+                        );
                         self.why = Some(Failure { message, ..failure });
                     }
                 }

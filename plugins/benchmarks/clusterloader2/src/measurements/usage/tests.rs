@@ -30,8 +30,8 @@ fn containers_may_use_what_the_file_says() {
     assert_eq!(
         usage("limits.yaml").unwrap().violations(&all),
         [
-            "a/etcd uses 0.75 cores, 0.5 at most were to be",
-            "b/other uses 2000 bytes, 1000 at most were to be"
+            "a/etcd uses 0.75 cores, which exceeds the threshold of 0.5",
+            "b/other uses 2000 bytes, which exceeds the threshold of 1000"
         ]
     );
     assert!(usage("").unwrap().violations(&all).is_empty());
@@ -44,8 +44,7 @@ fn percentiles_are_those_of_what_kubelets_said() {
     let mut kubelets = Kubelets::default();
     for (cpu, memory) in [(250_000_000, 3072), (1_500_000_000, 1024), (1000, 2048)] {
         let container = json!({"name": "kubelet", "cpu": {"usageNanoCores": cpu}, "memory": {"workingSetBytes": memory}});
-        let summary =
-            json!({"node": {"systemContainers": [container, {"name": "without-numbers"}]}});
+        let summary = json!({"node": {"systemContainers": [container, {"name": "without-stats"}]}});
         kubelets.add("a", summary.to_string().as_bytes());
     }
     let used = |percent| {

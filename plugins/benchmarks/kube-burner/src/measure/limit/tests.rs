@@ -70,7 +70,7 @@ fn a_limit_is_kept_whatever_took_an_unknown_time() {
     assert_eq!(judged("Min", "1s", &latency(1, 99)), None);
     assert_eq!(
         judged("P99", "1s", &latency(98, 2)).unwrap(),
-        "podLatency: P99 of Ready is not known to be within its threshold of 1s: 2 of 100 objects have no time"
+        "podLatency: cannot confirm that P99 of Ready is within its threshold of 1s: no latency sample for 2 of 100 objects"
     );
     assert!(judged("Max", "1s", &latency(99, 1)).is_some());
     assert!(judged("P99", "1s", &latency(0, 0)).is_some());

@@ -83,7 +83,7 @@ impl Probes {
         }
         if probes.by_policy.is_empty() {
             let message = format!(
-                "no policy lets a pod reach TCP port {PORT} of another: an earlier job has to create the pods"
+                "no policy allows a pod to reach TCP port {PORT} of another pod; create the pods in an earlier job"
             );
             return Err(Failure::new("not-found", message));
         }
@@ -165,8 +165,13 @@ impl Probes {
 
     /// Parses the proxy's results: when each pair first connected, in Unix nanoseconds on the client's clock.
     pub(super) fn opened(&self, json: &[u8]) -> Result<BTreeMap<Pair, u64>, Failure> {
-        let by_client: BTreeMap<&str, Vec<Opened<'_>>> = serde_json::from_slice(json)
-            .map_err(|error| Failure::new("invalid", format!("the proxy's results: {error}")))?;
+        let by_client: BTreeMap<&str, Vec<Opened<'_>>> =
+            serde_json::from_slice(json).map_err(|error| {
+                Failure::new(
+                    "invalid",
+                    format!("cannot parse the results of the netpol proxy: {error}"),
+                )
+            })?;
         let number = |address: &str| self.numbers.get(address).copied();
         let mut opened = BTreeMap::new();
         for (client, servers) in by_client {

@@ -41,14 +41,20 @@ impl Proxy {
             r#"cat "$1"/part-* >"$1/plan" && {CURL} -H Expect: --data-binary "@$1/plan" {URL}/initiate"#
         );
         shell(&send, &[&folder])?;
-        wait_for("checkConnectionsStatus", "tell pods where to connect")?;
+        wait_for(
+            "checkConnectionsStatus",
+            "send the probe targets to the pods",
+        )?;
         Ok(Self { folder })
     }
 
     /// Returns the results as JSON, and deletes the proxy.
     pub(super) fn finish(self) -> Result<Vec<u8>, Failure> {
         shell(&format!("{CURL} {URL}/stop"), &[])?;
-        wait_for("checkStopStatus", "ask pods when they connected")?;
+        wait_for(
+            "checkStopStatus",
+            "collect the connection times from the pods",
+        )?;
         let file = format!("{}/results", self.folder);
         shell(&format!(r#"{CURL} -o "$1" {URL}/results"#), &[&file])?;
         let mut json = Vec::new();

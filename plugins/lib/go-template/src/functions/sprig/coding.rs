@@ -38,5 +38,5 @@ fn decode(value: &Value, from: &Encoding) -> Result<Value, String> {
     let bytes = bytes.map_err(|error| format!("illegal data: {error}"))?;
     String::from_utf8(bytes)
         .map(Value::from)
-        .map_err(|_| "it stands for something that is no text".to_owned())
+        .map_err(|_| "the decoded data is not valid UTF-8".to_owned())
 }

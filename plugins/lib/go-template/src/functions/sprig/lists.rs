@@ -94,7 +94,7 @@ pub(super) const TABLE: Table = &[
     ("chunk", TWO, |all| {
         let size = usize::try_from(int(argument(all, 0))).unwrap_or(0);
         if size == 0 {
-            return Err("chunks have at least one element".to_owned());
+            return Err("chunk size must be at least 1".to_owned());
         }
         Ok(list(argument(all, 1))?
             .chunks(size)

@@ -38,7 +38,7 @@ fn merge(into: &mut Map<String, Value>, from: &Map<String, Value>, overwrites: b
 /// `dig "a" "b" DEFAULT DICT` returns `DICT.a.b`, or `DEFAULT` if a key is missing.
 fn dig(all: &[Value]) -> Result<Value, String> {
     let [keys @ .., default, whole] = all else {
-        return Err("it needs keys, a default and a dict".to_owned());
+        return Err("expected keys, a default value and a dict".to_owned());
     };
     let mut found = whole;
     for key in keys {

@@ -326,7 +326,7 @@ fn parse(mut layout: &str, text: &str) -> Option<i128> {
 
 fn moment(value: &Value) -> Result<i128, String> {
     let text = string(value)?;
-    parse(PRINTED, text).ok_or_else(|| format!("{text:?} is no moment"))
+    parse(PRINTED, text).ok_or_else(|| format!("invalid time {text:?}"))
 }
 
 fn printed(unix_ns: i128) -> Value {
@@ -444,6 +444,6 @@ pub(super) fn add(functions: &mut Functions, now: &Arc<dyn Fn() -> u64 + Send + 
 fn in_utc(zone: &Value) -> Result<(), String> {
     match string(zone)? {
         "" | "UTC" | "Local" | "GMT" => Ok(()),
-        other => Err(format!("{other:?}: templates know the zone UTC only")),
+        other => Err(format!("time zone {other:?} is not supported; use UTC")),
     }
 }

@@ -7,7 +7,7 @@ use crate::functions::arguments::{MAX_LENGTH, argument, from_float};
 use crate::literal;
 
 /// Converts like sprig's `toInt64`, which parses strings as Go literals.
-#[expect(clippy::cast_possible_truncation, reason = "saturating is as good")]
+#[expect(clippy::cast_possible_truncation, reason = "saturating is acceptable")]
 pub(in crate::functions) fn int(value: &Value) -> i64 {
     let of_number = |number: &Number| {
         let whole = number.as_i64();
@@ -42,13 +42,13 @@ pub(super) fn length(value: &Value) -> Result<usize, String> {
     usize::try_from(int(value))
         .ok()
         .filter(|length| *length <= MAX_LENGTH)
-        .ok_or_else(|| format!("{} is not within 0 to {MAX_LENGTH}", int(value)))
+        .ok_or_else(|| format!("{} must be between 0 and {MAX_LENGTH}", int(value)))
 }
 
 fn whole(number: Option<i64>) -> Result<Value, String> {
     number
         .map(Value::from)
-        .ok_or_else(|| "the result does not fit an int, or is a division by zero".to_owned())
+        .ok_or_else(|| "integer overflow or division by zero".to_owned())
 }
 
 fn fold(arguments: &[Value], with: fn(i64, i64) -> Option<i64>) -> Result<Value, String> {
@@ -71,7 +71,7 @@ pub(super) fn steps(start: i64, stop: i64, step: i64) -> Result<Vec<Value>, Stri
     let mut at = Some(start).filter(|_| step != 0);
     while let Some(number) = at.filter(|at| is_ahead(*at)) {
         if numbers.len() == MAX_LENGTH {
-            return Err(format!("a list of more than {MAX_LENGTH} numbers"));
+            return Err(format!("list exceeds the limit of {MAX_LENGTH} numbers"));
         }
         numbers.push(Value::from(number));
         at = number.checked_add(step);
@@ -174,8 +174,11 @@ fn rounded(all: &[Value]) -> Result<Value, String> {
 }
 
 /// Truncates a number to its lowest byte, as Go does for the octets of an IP address.
-#[expect(clippy::cast_possible_truncation, reason = "the lowest byte is meant")]
-#[expect(clippy::cast_sign_loss, reason = "the lowest byte is meant")]
+#[expect(
+    clippy::cast_possible_truncation,
+    reason = "only the lowest byte is needed"
+)]
+#[expect(clippy::cast_sign_loss, reason = "only the lowest byte is needed")]
 pub(in crate::functions) fn byte(number: i64) -> u8 {
     number as u8
 }

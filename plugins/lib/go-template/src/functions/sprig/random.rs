@@ -24,7 +24,9 @@ const TABLE: [(&str, Arity, Draw); 8] = [
     ("randInt", TWO, |random, all| {
         let (low, high) = (int(argument(all, 0)), int(argument(all, 1)));
         if low >= high {
-            return Err(format!("there is no number from {low} to before {high}"));
+            return Err(format!(
+                "empty range: min {low} must be less than max {high}"
+            ));
         }
         Ok(random.between(low, high - 1).into())
     }),

@@ -49,12 +49,15 @@ fn chance_repeats_and_differs() {
 #[test]
 fn what_cannot_be_done_is_an_error() {
     for (template, why) in [
-        ("{{randInt 3 3}}", "no number"),
+        ("{{randInt 3 3}}", "empty range"),
         ("{{repeat 3000000 \"ab\"}}", "longer"),
-        ("{{until 9000000000}}", "more than"),
+        ("{{until 9000000000}}", "exceeds the limit"),
         ("{{genCA \"a\" 1}}", "\"genCA\" is not supported"),
-        ("{{dateInZone \"15\" 0 \"Europe/Rome\"}}", "zone UTC only"),
-        ("{{b64dec \"gIGC\"}}", "no text"),
+        (
+            "{{dateInZone \"15\" 0 \"Europe/Rome\"}}",
+            "is not supported; use UTC",
+        ),
+        ("{{b64dec \"gIGC\"}}", "not valid UTF-8"),
     ] {
         let error = render(template).expect_err(template);
         assert!(error.contains(why), "{template}: {error}");

@@ -63,7 +63,7 @@ fn decoded(text: &str) -> Result<String, String> {
         let code = code.and_then(|code| u8::try_from(code).ok());
         bytes.push(code.ok_or_else(|| format!("invalid URL escape in {text:?}"))?);
     }
-    String::from_utf8(bytes).map_err(|_| format!("{text:?} stands for something that is no text"))
+    String::from_utf8(bytes).map_err(|_| format!("{text:?} does not decode to valid UTF-8"))
 }
 
 fn join(parts: &Map<String, Value>) -> String {

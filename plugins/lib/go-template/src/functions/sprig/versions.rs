@@ -34,7 +34,7 @@ struct Version {
 
 impl Version {
     fn parse(text: &str) -> Result<Self, String> {
-        let invalid = || format!("{text:?} is no version");
+        let invalid = || format!("invalid semantic version {text:?}");
         let plain = text.trim().trim_start_matches('v');
         let (plain, metadata) = plain.split_once('+').unwrap_or((plain, ""));
         let (plain, prerelease) = plain.split_once('-').unwrap_or((plain, ""));

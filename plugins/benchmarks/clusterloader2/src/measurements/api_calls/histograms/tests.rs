@@ -71,7 +71,7 @@ fn no_watch_list_is_slow() {
         all.count(&call, 3.0);
         let all = all.finish();
         let [one] = &all[..] else {
-            panic!("there is one kind of call");
+            panic!("expected exactly one kind of call");
         };
         assert_eq!((one.count, one.percentiles_ns), (3, [0, 0, 2 * SEC]));
         one.slow

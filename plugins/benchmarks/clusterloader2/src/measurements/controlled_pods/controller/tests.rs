@@ -31,7 +31,7 @@ fn a_deployment_is_done_when_new_pods_are_ready() {
         ("observedGeneration", 1, "generation"),
         ("readyReplicas", 2, "ready"),
         ("updatedReplicas", 1, "updated"),
-        ("replicas", 4, "shall be"),
+        ("replicas", 4, "too many pods"),
     ] {
         let mut status = done.clone();
         status[key] = json!(value);
@@ -57,7 +57,7 @@ fn replicas_default_to_one() {
     assert_eq!(one.shortfall("ReplicaSet", EXACT), None);
     assert!(
         one.shortfall("StatefulSet", EXACT).is_some(),
-        "none is updated"
+        "no pod is updated"
     );
 }
 
@@ -77,7 +77,7 @@ fn a_daemon_set_and_a_job_count_otherwise() {
     assert_eq!(job(json!({"ready": 2, "succeeded": 1})), None);
     assert!(job(json!({"ready": 2})).unwrap().contains("2 of 3"));
     let scaled_down = job(json!({"active": 8, "ready": 8}));
-    assert_eq!(scaled_down.unwrap(), "8 pods are there, 5 shall be");
+    assert_eq!(scaled_down.unwrap(), "too many pods: found 8, expected 5");
 }
 
 #[test]

@@ -205,7 +205,7 @@ fn only_pods_that_lack_a_time_are_counted() {
         ]
     );
     let none = Startup::default().counts(definition, PodSet::All);
-    assert_eq!(none.len(), 1, "how many there were is always said");
+    assert_eq!(none.len(), 1, "the total is always reported");
 }
 
 #[test]

@@ -19,6 +19,6 @@ fn pods_may_have_limits_of_their_own() {
     };
     assert_eq!(
         allowed.violations(&all),
-        ["container c of n/dns-2.b restarted 2 times, 0 at most were to be"]
+        ["container c of pod n/dns-2.b restarted 2 times, which exceeds the threshold of 0"]
     );
 }
